@@ -38,7 +38,7 @@ from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.docker.images import labelled_images
 from swarmbook.images.labels import LABEL
 from swarmbook.record.reader import read_record
-from tools.lab import ROOT, Failed, Lab, columns, interrupt, machine, managers_for, new_lab, warm_images
+from tools.lab import ROOT, Failed, Lab, columns, describe_machine, interrupt, managers_for, new_lab, warm_images
 
 FORMAT = 1
 
@@ -341,7 +341,7 @@ def main(arguments: Sequence[str]) -> int:
         for nodes in dict.fromkeys(options.nodes):
             sizes.append(measure_size(nodes, options.repeat, options.out, verbose=options.profile, floor=options.floor))
             # Write after each size, to keep the results if a later size fails.
-            write_results(options.out, sizes, cold, machine(), options.repeat, date)
+            write_results(options.out, sizes, cold, describe_machine(), options.repeat, date)
     except Failed as error:
         print(error, file=sys.stderr)
         return error.code

@@ -56,7 +56,7 @@ def _interpolate(samples: Sequence[Sample], timestamp: float) -> Sample:
 
 
 @dataclass(frozen=True)
-class Work:
+class ResourceUsage:
     """The work in one interval, overall or for one host.
 
     Args:
@@ -75,11 +75,11 @@ class Work:
     ssh: int = 0
     docker: int = 0
 
-    def __add__(self, other: Work) -> Work:
-        return Work(*(one + two for one, two in zip(astuple(self), astuple(other))))
+    def __add__(self, other: ResourceUsage) -> ResourceUsage:
+        return ResourceUsage(*(one + two for one, two in zip(astuple(self), astuple(other))))
 
-    def __sub__(self, other: Work) -> Work:
-        return Work(*(max(one - two, 0) for one, two in zip(astuple(self), astuple(other))))
+    def __sub__(self, other: ResourceUsage) -> ResourceUsage:
+        return ResourceUsage(*(max(one - two, 0) for one, two in zip(astuple(self), astuple(other))))
 
 
 @dataclass(frozen=True)
@@ -93,8 +93,8 @@ class Cost:
     """
 
     what: str
-    work: Work
-    hosts: Mapping[str, Work] = field(default_factory=dict)
+    work: ResourceUsage
+    hosts: Mapping[str, ResourceUsage] = field(default_factory=dict)
 
     @property
     def slowest(self) -> str:
@@ -122,7 +122,7 @@ class Profile:
     @property
     def overhead(self) -> Cost:
         """The cost of everything outside the steps, which is the notebook overhead."""
-        return Cost(OVERHEAD_LABEL, self.whole.work - sum((step.work for step in self.steps), Work()))
+        return Cost(OVERHEAD_LABEL, self.whole.work - sum((step.work for step in self.steps), ResourceUsage()))
 
     @property
     def bound_s(self) -> float:
@@ -155,11 +155,11 @@ def _by_host(calls: Iterable[Call]) -> defaultdict[str, list[Call]]:
 
 
 def _cost(what: str, begin: float, end: float, counted: Measurements) -> Cost:
-    def work(seconds: float, samples: Sequence[Sample], calls: Iterable[Call]) -> Work:
+    def work(seconds: float, samples: Sequence[Sample], calls: Iterable[Call]) -> ResourceUsage:
         before, after = (_interpolate(samples or [Sample(0, 0, 0)], timestamp) for timestamp in (begin, end))
         kinds = Counter(call.kind for call in calls)
         used = round(seconds, 3), round(after.cpu_s - before.cpu_s, 3), round(after.sent - before.sent)
-        return Work(*used, kinds[CallKind.LOGIN], kinds[CallKind.SSH], kinds[CallKind.DOCKER])
+        return ResourceUsage(*used, kinds[CallKind.LOGIN], kinds[CallKind.SSH], kinds[CallKind.DOCKER])
 
     calls = [call for call in counted.calls if begin <= call.began < end]
     host_calls = _by_host(calls)
@@ -193,7 +193,9 @@ def render_text(run_profile: Profile) -> str:
     """Render for a terminal: a table by step, one by host, and the critical path."""
     long = [step for step in run_profile.steps if step.work.seconds >= _MIN_LISTED_STEP_S]
     short = [step.work for step in run_profile.steps if step.work.seconds < _MIN_LISTED_STEP_S]
-    together = [Cost(f"{len(short)} steps under {_MIN_LISTED_STEP_S:g} s", sum(short, Work()))] if short else []
+    together = (
+        [Cost(f"{len(short)} steps under {_MIN_LISTED_STEP_S:g} s", sum(short, ResourceUsage()))] if short else []
+    )
     steps = [["step", "seconds", "CPU time", "MB sent", "logins", "SSH", "docker", "idle", "slowest host"]]
     for cost in (*long, *together, run_profile.overhead, run_profile.whole):
         capacity = cost.work.seconds * run_profile.cores
@@ -205,7 +207,7 @@ def render_text(run_profile: Profile) -> str:
     return "\n\n".join([columns(steps, left=(0, 8)), columns(hosts), path])
 
 
-def _cells(work: Work) -> list[str]:
+def _cells(work: ResourceUsage) -> list[str]:
     # CPU is measured only for lab machines.
     used = [f"{work.cpu_s:.1f} s", f"{work.sent / 1e6:.1f}"] if work.cpu_s else ["", ""]
     return [f"{work.seconds:.1f}", *used, str(work.logins), str(work.ssh), str(work.docker)]
@@ -226,7 +228,7 @@ def _bars(spans: Iterable[tuple[float, float]], y: float, high: int, scale: floa
         )
 
 
-def _work_labels(work: Work, y: float) -> Iterable[Markup]:
+def _work_labels(work: ResourceUsage, y: float) -> Iterable[Markup]:
     for column, cell in enumerate(_cells(work), 1):
         yield text_at("faint", _LEFT + _LANE_WIDTH + 54 * column, y, cell, "end")
 
@@ -269,7 +271,7 @@ def svg(record: Record, counted: Measurements, run_profile: Profile, title: str)
                     f"{step_title(step.title)}: {step.seconds:.1f} s",
                 )
             drawn += _work_labels(
-                sum((s.work for s in run_profile.steps if s.what.startswith(chapter.number)), Work()), y + 13
+                sum((s.work for s in run_profile.steps if s.what.startswith(chapter.number)), ResourceUsage()), y + 13
             )
             y += 22
     y += 10

@@ -18,7 +18,7 @@ import time
 from datetime import date
 from pathlib import Path
 
-from tools.lab import machine
+from tools.lab import describe_machine
 
 ROOT = Path(__file__).resolve().parents[1]
 RESULTS_FILE = ROOT / "bench-results" / "first-hour.md"
@@ -95,7 +95,7 @@ def _format_minutes(spent: float, digits: int) -> str:
 
 def render_page(rows: list[tuple[str, str, float, float]], gap: str) -> str:
     """Render the timings as a Markdown page."""
-    hardware, total = machine(), 0.0
+    hardware, total = describe_machine(), 0.0
     lines = [
         "<!-- Written by benchmarks/first_hour.py. Do not edit. -->",
         "# The first hour",

@@ -29,7 +29,7 @@ from typing import Any
 import paramiko
 import yaml
 
-from benchmarks.simulated_hosts import MirroringResponder, Recorded, simulated
+from benchmarks.simulated_hosts import MirroringResponder, ReplayResponder, simulate_hosts
 from swarmbook.base.calls import CallKind, read_calls
 from swarmbook.base.files import write_atomic
 from swarmbook.model.node import Endpoint, Node
@@ -40,7 +40,7 @@ from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
-from tools.lab import Lab, columns, interrupt, machine, new_lab
+from tools.lab import Lab, columns, describe_machine, interrupt, new_lab
 
 #: The folders in tests/unit/answers that hold the recorded probe answers. Phases 02, 03, 04 and 06 run these probes on
 #: every node of an unchanged cluster.
@@ -76,7 +76,7 @@ def time_notebooks(like: Lab, hosts: int, delay_s: float) -> dict[str, float]:
         hosts: The number of hosts.
         delay_s: The delay of each response.
     """
-    with simulated(
+    with simulate_hosts(
         hosts, functools.partial(MirroringResponder, f"swarmbook-{like.name}-sw1", "sw1"), delay_s
     ) as endpoints:
         lab = _simulated_lab(like, endpoints)
@@ -118,7 +118,7 @@ def paramiko_baseline(hosts: int, logins: int, commands: int, delay_s: float) ->
             channel.recv_exit_status()
 
     with (
-        simulated(hosts, functools.partial(Recorded, {"": ""}), delay_s) as endpoints,
+        simulate_hosts(hosts, functools.partial(ReplayResponder, {"": ""}), delay_s) as endpoints,
         ThreadPoolExecutor(hosts) as pool,
     ):
         began = time.monotonic()
@@ -155,7 +155,7 @@ def time_probes(hosts: int, delay_s: float) -> dict[str, float]:
     answers = {script: answer for script, (_, answer) in probes.items()}
     with (
         tempfile.TemporaryDirectory() as folder,
-        simulated(hosts, functools.partial(Recorded, answers), delay_s) as endpoints,
+        simulate_hosts(hosts, functools.partial(ReplayResponder, answers), delay_s) as endpoints,
     ):
         cluster = Cluster("many", Path(folder))
         cluster.folder.mkdir(parents=True)
@@ -233,7 +233,7 @@ def main(arguments: Sequence[str]) -> int:
     about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "delay_s": options.delay, "repeat": options.repeat}
     with new_lab(1) as like:
         like.command("run", "--to", "02")
-        about["machine"] = machine()
+        about["machine"] = describe_machine()
         for hosts in options.hosts:
             results.append({"hosts": hosts, **measure(like, hosts, options.repeat, options.delay)})
             units = {name: "MB" if name.endswith("_mb") else "s" for name in _COLUMNS}

@@ -46,7 +46,7 @@ from swarmbook.params import load_params
 from swarmbook.ssh.commands import sh
 from swarmbook.state.pki import Purpose, issue_operator_certificate
 from swarmbook.workload.tally import Counters
-from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
+from tools.lab import Failed, Lab, columns, describe_machine, interrupt, new_lab
 from tools.loaded import cpu_load
 
 SCENARIOS = ("roll", "scale", "proxy", "calm")
@@ -283,7 +283,12 @@ def summary(changes: Sequence[ChangeResult], routes: dict[str, list[float]]) -> 
 
 def _write(out: Path, changes: Sequence[ChangeResult], routes: Mapping[str, Sequence[float]]) -> None:
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
-    report = {"date": date, "machine": machine(), "changes": [asdict(one) for one in changes], "transactions": routes}
+    report = {
+        "date": date,
+        "machine": describe_machine(),
+        "changes": [asdict(one) for one in changes],
+        "transactions": routes,
+    }
     write_atomic(out / "operate.json", json.dumps(report, indent=1) + "\n")
 
 

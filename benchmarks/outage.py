@@ -35,7 +35,7 @@ from swarmbook.params import load_params
 from swarmbook.phases.drill.lab import machines_of
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
-from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
+from tools.lab import Failed, Lab, columns, describe_machine, interrupt, new_lab
 
 #: Seconds to wait for the members to serve again after a power cycle.
 _TIMEOUT_S = 600.0
@@ -196,7 +196,13 @@ def main(arguments: Sequence[str]) -> int:
                 times["recover"].append(recover(lab))
                 print(f"{turn + 1}: {engine_s:.1f} s, {power_s:.1f} s, {times['recover'][-1]:.1f} s", flush=True)
                 date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
-                report = {"date": date, "machine": machine(), "nodes": options.nodes, "seconds": times, "lost": lost}
+                report = {
+                    "date": date,
+                    "machine": describe_machine(),
+                    "nodes": options.nodes,
+                    "seconds": times,
+                    "lost": lost,
+                }
                 write_atomic(options.out / "outage.json", json.dumps(report, indent=1) + "\n")
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)

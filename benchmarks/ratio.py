@@ -20,8 +20,8 @@ from datetime import datetime, timezone
 
 from benchmarks.raw_docker import measure as raw_commands
 from swarmbook.base.files import write_atomic
-from swarmbook.render.curves import Curve, curves
-from tools.lab import ROOT, Failed, interrupt, machine, new_lab, warm_images
+from swarmbook.render.curves import Curve, draw_curves
+from tools.lab import ROOT, Failed, describe_machine, interrupt, new_lab, warm_images
 
 NODES = 3
 MIN_REPORTED_CHANGE = 0.15
@@ -70,7 +70,7 @@ def plot(saved: Sequence[Comparison]) -> str:
     last = datetime.fromisoformat(saved[-1].date)
     points = [((datetime.fromisoformat(each.date) - last).total_seconds(), each.ratio) for each in saved]
     title = f"Time to build and verify {NODES} nodes, relative to raw docker commands"
-    return curves([Curve("swarmbook", points), Curve("raw", [(at, 1.0) for at, _ in points])], title, now=last)
+    return draw_curves([Curve("swarmbook", points), Curve("raw", [(at, 1.0) for at, _ in points])], title, now=last)
 
 
 def measure(repeat: int) -> Comparison:
@@ -82,7 +82,9 @@ def measure(repeat: int) -> Comparison:
             book.append(lab.run())
         raw.append(sum(raw_commands(NODES).values()))
     date = datetime.now(timezone.utc).isoformat(timespec="minutes")
-    return Comparison(date, machine()["cores"], round(statistics.median(book), 1), round(statistics.median(raw), 1))
+    return Comparison(
+        date, describe_machine()["cores"], round(statistics.median(book), 1), round(statistics.median(raw), 1)
+    )
 
 
 def main(arguments: Sequence[str]) -> int:

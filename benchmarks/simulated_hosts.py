@@ -32,7 +32,7 @@ class Responder(Protocol):
 
 
 @dataclass(frozen=True)
-class Recorded:
+class ReplayResponder:
     """Replays the same recorded answer to each script on every host."""
 
     answers: Mapping[str, str]
@@ -194,7 +194,7 @@ def _serve_all(hosts: int, like: Callable[[], Responder], delay_s: float, pipe: 
 
 
 @contextlib.contextmanager
-def simulated(hosts: int, like: Callable[[], Responder], delay_s: float) -> Iterator[list[tuple[int, str]]]:
+def simulate_hosts(hosts: int, like: Callable[[], Responder], delay_s: float) -> Iterator[list[tuple[int, str]]]:
     """Simulate hosts in a separate process, and yield each host's loopback port and host key.
 
     Args:

@@ -31,7 +31,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.workload.connections import login_of
 from swarmbook.params import load_params
 from swarmbook.state.pki import Purpose, issue_operator_certificate
-from tools.lab import ROOT, Failed, Lab, columns, interrupt, machine, new_lab
+from tools.lab import ROOT, Failed, Lab, columns, describe_machine, interrupt, new_lab
 
 PROFILE, TUNED = "production profile", "tuned by hand"
 _PROFILE_KEYS = ("with_endpoint", "mariadb_binlog_days", "with_watch", "mariadb_sizing")
@@ -162,7 +162,7 @@ def main(arguments: Sequence[str]) -> int:
         return 130
     median = {name: statistics.median(each["transactions"]) for name, each in results.items()}
     ratio = median[PROFILE] / median[TUNED]
-    about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "machine": machine(), "nodes": options.nodes}
+    about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "machine": describe_machine(), "nodes": options.nodes}
     result = about | {"gb": options.gb, "configurations": results, "ratio": ratio}
     write_atomic(options.out / "sizing.json", json.dumps(result, indent=1) + "\n")
     rows = [

@@ -38,7 +38,7 @@ from swarmbook.components.galera.members import docker_ps_command, member_name, 
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
-from tools.lab import Failed, Lab, columns, interrupt, machine, new_lab
+from tools.lab import Failed, Lab, columns, describe_machine, interrupt, new_lab
 
 #: The number of connections that write while a member is down.
 _WRITERS = 16
@@ -155,7 +155,7 @@ def main(arguments: Sequence[str]) -> int:
             for turn in range(options.repeat):
                 timings.append(measure_round(lab, options.transactions))
                 print(f"{turn + 1}: {json.dumps({what: round(value, 1) for what, value in timings[-1].items()})}", flush=True)  # fmt: skip
-                report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings}  # fmt: skip
+                report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": describe_machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings}  # fmt: skip
                 write_atomic(options.out / "transfers.json", json.dumps(report, indent=1) + "\n")
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)

@@ -24,13 +24,13 @@ from swarmbook.base.secrets import register_references
 from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
-from swarmbook.model.notebooks import RUN_VARIABLE, OwnNotebook, reference
+from swarmbook.model.notebooks import RUN_VARIABLE, UserNotebook, reference
 from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
 from swarmbook.params.names import adapt_examples
-from swarmbook.params.own import notebook_values, own_notebook, stored_values
+from swarmbook.params.own import notebook_values, read_user_notebook, stored_values
 from swarmbook.params.reading import runbook_params
 from swarmbook.params.standalone import is_standalone, runs_folder_name
 from swarmbook.render.widgets import is_interactive_kernel
@@ -86,13 +86,13 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
             earlier.close()
         interactive, headless = _is_interactive(namespace), RunFolder.of_this_process() is not None
         path = None if headless else _running_notebook_path(namespace)
-        own = _own_notebook(phase, path, injected if headless else None)
+        own = _user_notebook(phase, path, injected if headless else None)
         file = _parameter_file(namespace) if interactive else None
         saved = load_params(file, notebook=own.path if own else None) if file else None
         if own is None:
             params, changed = params_from_namespace(phase, namespace, saved), changed_in(phase, namespace)
         else:
-            params, changed = _own_params(own, namespace, saved, injected if headless else None, interactive)
+            params, changed = _user_notebook_params(own, namespace, saved, injected if headless else None, interactive)
         use_file(os.path.relpath(file, home()) if file and saved and saved.cluster == params.cluster else "")
         use_provider((saved or params).provider)
         path = own.path if own else path or home() / "notebooks" / PHASES[phase].file
@@ -132,17 +132,17 @@ def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:
     return next((Path(name).absolute() for name in names if name and Path(name).is_file()), None)
 
 
-def _own_notebook(phase: str, path: Path | None, injected: Mapping[str, Any] | None) -> OwnNotebook | None:
+def _user_notebook(phase: str, path: Path | None, injected: Mapping[str, Any] | None) -> UserNotebook | None:
     """Return the user's notebook that is running; None for a built-in notebook."""
     if injected is not None:
-        return own_notebook(injected["notebook"])
+        return read_user_notebook(injected["notebook"])
     if phase in PHASES and (path is None or path.name == PHASES[phase].file):
         return None
-    return own_notebook(reference(path) if path else phase)
+    return read_user_notebook(reference(path) if path else phase)
 
 
-def _own_params(
-    own: OwnNotebook,
+def _user_notebook_params(
+    own: UserNotebook,
     namespace: MutableMapping[str, Any],
     saved: Params | None,
     injected: Mapping[str, Any] | None,
@@ -172,7 +172,7 @@ def _own_params(
     return params, changed
 
 
-def _add_import_path(own: OwnNotebook | None) -> None:
+def _add_import_path(own: UserNotebook | None) -> None:
     if own is not None and str(own.path.parent) not in sys.path:
         sys.path.append(str(own.path.parent))
 

@@ -27,7 +27,7 @@ from dataclasses import replace
 from swarmbook.agent import commit_index, datadir
 from swarmbook.agent.client import Client, ServerError, ServerNotListening
 from swarmbook.agent.clock import ClockCheck
-from swarmbook.agent.election import Action, Decision, MemberId, Memory, Row, decide
+from swarmbook.agent.election import Action, Decision, ElectionRow, ElectionState, MemberId, decide
 from swarmbook.agent.election_sql import ElectionClient, Poll
 from swarmbook.agent.eviction import Eviction, signal_server
 from swarmbook.agent.evs_control import TimeoutControl
@@ -57,7 +57,7 @@ class Agent:
         self._election = ElectionClient(self._server, name)
         self._replication = ReplicaControl(self._server.query, log)
         self._timeouts = TimeoutControl(self._server, network)
-        self._memory = Memory()
+        self._memory = ElectionState()
         self._last_poll = 0.0
         self._last_logged = ""
         self._blocked_by = ""  # the session that blocked the last handover
@@ -96,7 +96,9 @@ class Agent:
             took_s = time.monotonic() - started
             idle = not publisher.status.term or (publisher.is_stable() and publisher.status.reader == 200)
             self._sleep(
-                interval.pause(took_s, answered=answered, idle=idle, listening=listening), view, wake_on_change=idle
+                interval.next_sleep_s(took_s, answered=answered, idle=idle, listening=listening),
+                view,
+                wake_on_change=idle,
             )
 
     def _sleep(self, seconds: float, view: object, *, wake_on_change: bool) -> None:
@@ -192,7 +194,7 @@ class Agent:
             return False
         return True
 
-    def _hand_over(self, row: Row, decision: Decision, poll: Poll) -> None:
+    def _hand_over(self, row: ElectionRow, decision: Decision, poll: Poll) -> None:
         """Drain HAProxy, fence the server, and only then name the next writer."""
         publisher = self.publisher
         publisher.status = replace(publisher.status, writer=404, observed_at=time.monotonic())

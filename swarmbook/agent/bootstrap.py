@@ -142,7 +142,7 @@ def _socat_tls_options(settings: Settings) -> str:
     return f"cafile={settings.tls}/ca.pem,cert={settings.tls}/cert.pem,key={settings.tls}/key.pem"
 
 
-def serve_copy(settings: Settings, processes: Processes) -> subprocess.Popen[bytes] | None:
+def serve_datadir(settings: Settings, processes: Processes) -> subprocess.Popen[bytes] | None:
     """Serve the new datadir to the other members, so that none needs a state transfer. Return the serving process."""
     archive, output = ROOT / "tmp" / "copy.tar", RUN / "copy.log"
     files = [each for each in sorted(os.listdir(DATA)) if not each.endswith(("galera.cache", "gvwstate.dat", "_upgrade_info"))]  # fmt: skip
@@ -160,7 +160,7 @@ def serve_copy(settings: Settings, processes: Processes) -> subprocess.Popen[byt
     return processes.start([*AS_MYSQL, "socat", "-U", listen, f"OPEN:{archive},rdonly"], stderr=subprocess.DEVNULL)
 
 
-def fetch_copy(settings: Settings, processes: Processes, first_member: str) -> bool:
+def fetch_datadir(settings: Settings, processes: Processes, first_member: str) -> bool:
     """Fetch the new datadir, or return False if it is not served yet. Both sides must present a member certificate."""
     try:
         # Test the port first, which is much cheaper than a failed attempt with socat.

@@ -13,8 +13,8 @@ from pathlib import Path
 from swarmbook.agent.history import (
     NO_POSITION,
     UUID,
-    Condition,
-    Data,
+    DatadirCondition,
+    DatadirState,
     Fork,
     Position,
     lost_vote_with_unique_data,
@@ -23,7 +23,7 @@ from swarmbook.agent.history import (
 )
 from swarmbook.agent.paths import CONFIG, DATA, EVICTED_MARKER, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, as_mysql, log, show_errors
-from swarmbook.agent.startup import Orders, View
+from swarmbook.agent.startup import StartupOrders, View
 
 #: The position that the member had when it last asked for a state transfer. Removed once the transfer is over.
 POSITION_BEFORE_TRANSFER = ROOT / "reached"
@@ -118,7 +118,7 @@ def recover_position(processes: Processes) -> str:
     return positions[-1] if positions else ""
 
 
-def examine(processes: Processes) -> tuple[Data, str]:
+def inspect_datadir(processes: Processes) -> tuple[DatadirState, str]:
     """Inspect the datadir. Return its state, and the position that InnoDB recovered if recovery was needed."""
     forks = read_forks(read(_FORKS_FILE).split())[-_MAX_FORKS:]
     if (DATA / ".sst").exists():
@@ -130,22 +130,24 @@ def examine(processes: Processes) -> tuple[Data, str]:
         # If the member's position was unknown before the state transfer, the old datadir that was moved aside may hold
         # the cluster's last commits. Report the data as irreplaceable until a state transfer has succeeded.
         reached = read(POSITION_BEFORE_TRANSFER)
-        return Data(Condition.NONE, read_position(reached), forks, irreplaceable=reached == "unknown\n"), ""
+        return DatadirState(
+            DatadirCondition.NONE, read_position(reached), forks, irreplaceable=reached == "unknown\n"
+        ), ""
     saved = saved_state()
     if saved.uuid != NO_POSITION.uuid and saved.seqno >= 0:
-        return Data(Condition.SOUND, saved, forks), ""
+        return DatadirState(DatadirCondition.SOUND, saved, forks), ""
     log("the last stop was not clean; reading the position from InnoDB")
     recovered = recover_position(processes)
     position = read_position(recovered)
     if position is None or position.uuid == NO_POSITION.uuid:
-        return Data(Condition.NONE, None, forks, irreplaceable=True), ""
+        return DatadirState(DatadirCondition.NONE, None, forks, irreplaceable=True), ""
     if position.uuid == saved.uuid:
-        return Data(Condition.SOUND, position, forks), recovered
+        return DatadirState(DatadirCondition.SOUND, position, forks), recovered
     with as_mysql():
         errors = read(SERVER_STATUS)
     if "Inconsistency detected" in errors and not lost_vote_with_unique_data(errors):
         write(EVICTED_MARKER, time.strftime("%FT%TZ\n", time.gmtime()))
-    return Data(Condition.UNSAFE, position, forks, lost_vote_with_unique_data(errors)), recovered
+    return DatadirState(DatadirCondition.UNSAFE, position, forks, lost_vote_with_unique_data(errors)), recovered
 
 
 def read_members(own: str) -> tuple[str, ...]:
@@ -156,7 +158,7 @@ def read_members(own: str) -> tuple[str, ...]:
     return tuple(read(ROOT / "members").split()) or ((own,) if (ROOT / "alone").exists() else ())
 
 
-def read_orders(own: str) -> Orders:
+def read_startup_orders(own: str) -> StartupOrders:
     """Read the instructions that ``swarmbook recover`` has left for this member.
 
     The file ``hold`` contains a deadline. ``recover`` contains a position, a deadline and possibly ``new-history``.
@@ -166,7 +168,7 @@ def read_orders(own: str) -> Orders:
     def valid(deadline: Sequence[str]) -> bool:
         return bool(deadline) and deadline[0].isdecimal() and time.time() <= int(deadline[0])
 
-    return Orders(
+    return StartupOrders(
         hold=valid(read(ROOT / "hold").split()),
         chosen=read_position(marker[0]) if valid(marker[1:]) else None,
         new_history="new-history" in marker,
@@ -174,7 +176,7 @@ def read_orders(own: str) -> Orders:
     )
 
 
-def consume_orders() -> None:
+def consume_startup_orders() -> None:
     """Remove the order files, so that an order applies to at most one server start."""
     with contextlib.suppress(FileNotFoundError):
         (ROOT / "recover").replace(ROOT / "recover.used")

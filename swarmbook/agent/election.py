@@ -36,7 +36,7 @@ class MemberId:
 
 
 @dataclass(frozen=True)
-class Row:
+class ElectionRow:
     """The election row.
 
     Args:
@@ -69,7 +69,7 @@ class Observation:
     donor: bool = False
     read_only: bool = True
     view: tuple[MemberId, ...] = ()
-    row: Row | None = None
+    row: ElectionRow | None = None
     row_is_current: bool = False
     following: ReplicationSource | None = None
 
@@ -79,7 +79,7 @@ class Observation:
 
 
 @dataclass(frozen=True)
-class Memory:
+class ElectionState:
     """The state that an agent carries from one decision to the next.
 
     Args:
@@ -121,10 +121,10 @@ class Decision:
     action: Action
     new_writer: MemberId | None = None
     why: str = ""
-    memory: Memory = field(default_factory=Memory)
+    memory: ElectionState = field(default_factory=ElectionState)
 
 
-def decide(observation: Observation, memory: Memory, now: float) -> Decision:
+def decide(observation: Observation, memory: ElectionState, now: float) -> Decision:
     """Decide the agent's next action. ``now`` is monotonic time, in seconds."""
     if not observation.serves:
         memory = replace(memory, writer_absent=None, unsynced_since=None)
@@ -148,7 +148,7 @@ def decide(observation: Observation, memory: Memory, now: float) -> Decision:
     return _decide_as_reader(observation, observation.row, memory, now)
 
 
-def _decide_as_writer(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
+def _decide_as_writer(observation: Observation, row: ElectionRow, memory: ElectionState, now: float) -> Decision:
     unsynced_since = None if observation.synced else memory.unsynced_since if memory.unsynced_since is not None else now
     memory = replace(
         memory, unsynced_since=unsynced_since, fence_blocked=memory.fence_blocked and not observation.synced
@@ -207,7 +207,7 @@ def _decide_as_writer(observation: Observation, row: Row, memory: Memory, now: f
     )
 
 
-def _decide_as_reader(observation: Observation, row: Row, memory: Memory, now: float) -> Decision:
+def _decide_as_reader(observation: Observation, row: ElectionRow, memory: ElectionState, now: float) -> Decision:
     """Claim the role if the writer has left the view. Members take turns in name order, with staggered delays."""
     ids = {member.uuid for member in observation.view}
     # The view is incomplete if it does not include this member.

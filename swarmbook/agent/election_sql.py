@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from swarmbook.agent import durability
 from swarmbook.agent.client import Client, ServerError
-from swarmbook.agent.election import MemberId, Observation, Row
+from swarmbook.agent.election import ElectionRow, MemberId, Observation
 from swarmbook.agent.log import log
 from swarmbook.agent.replica import SOURCE_QUERY as _REPLICATION_QUERY
 from swarmbook.agent.replica import parse_source_row
@@ -97,7 +97,9 @@ class ElectionClient:
             donor=state == "Donor/Desynced",
             read_only=values.get("read_only") not in ("0", "OFF"),
             view=tuple(MemberId(each[1], each[2]) for each in members),
-            row=Row(int(election_rows[0][1]), MemberId(election_rows[0][2], election_rows[0][3]), election_rows[0][4])
+            row=ElectionRow(
+                int(election_rows[0][1]), MemberId(election_rows[0][2], election_rows[0][3]), election_rows[0][4]
+            )
             if election_rows
             else None,
             row_is_current=self._causal_view == view,
@@ -139,12 +141,12 @@ class ElectionClient:
             return [[*row[:2], *row[3:]] for row in rows] == [["row", str(term), self._name, ""]]
         return False
 
-    def claim(self, row: Row, me: MemberId, why: str) -> None:
+    def claim(self, row: ElectionRow, me: MemberId, why: str) -> None:
         """Make this member the writer, unless the row's writer is in the cluster."""
         gone = "NOT EXISTS (SELECT 1 FROM mysql.wsrep_cluster_members m WHERE m.node_uuid = swarmbook.writer.uuid)"
         self.set_writer(row, me, why, f" AND {gone}")
 
-    def set_writer(self, row: Row, to: MemberId, why: str, condition: str = "") -> None:
+    def set_writer(self, row: ElectionRow, to: MemberId, why: str, condition: str = "") -> None:
         """Start the next term with the writer ``to``, unless the term has changed since ``row`` was read."""
         text = why.replace("\\", "").replace("'", "")[:120]
         rows = self._server.query(
@@ -156,6 +158,6 @@ class ElectionClient:
             if each[0].startswith("ERROR"):
                 log(f"cannot change the writer to {to.name or 'none'}: {each[0]}")
 
-    def cancel_switchover(self, row: Row) -> None:
+    def cancel_switchover(self, row: ElectionRow) -> None:
         """Clear the requested switchover, unless the term has changed since ``row`` was read."""
         self._server.query(f"UPDATE swarmbook.writer SET asked = '' WHERE id = 1 AND term = {row.term};")  # noqa: S608 - a number

@@ -27,7 +27,7 @@ class TimeoutControl:
 
     def link_closed(self) -> bool:
         """Tell whether the connection to another member has closed while the short timeouts are in effect."""
-        return self._policy.is_short and self._links.broken(self._peers)
+        return self._policy.is_short and self._links.any_closed(self._peers)
 
     def update(self, poll: Poll) -> None:
         """Apply the timeouts that the policy calls for, if they have changed."""

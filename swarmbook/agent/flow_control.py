@@ -44,16 +44,16 @@ class FlowControl:
             # Raise the limit, because wsrep_desync would itself wait for flow control. Also add one applier: Galera
             # uses a new limit only when an applier takes a write set from the queue, and the existing appliers are
             # blocked.
-            self._set(_SUSPENDED_QUEUE_LIMIT, self._original()[1] + 1)
+            self._set(_SUSPENDED_QUEUE_LIMIT, self._saved_settings()[1] + 1)
 
     def restore(self, queue: int) -> None:
         """Resume flow control if it is suspended and the receive queue (``queue``, in write sets) is short again."""
-        if self.suspended and queue < self._original()[0]:
-            self._set(*self._original())
+        if self.suspended and queue < self._saved_settings()[0]:
+            self._set(*self._saved_settings())
             self._saved.unlink()
             log("caught up; flow control is restored")
 
-    def _original(self) -> tuple[int, ...]:
+    def _saved_settings(self) -> tuple[int, ...]:
         return tuple(map(int, self._saved.read_text().split()))
 
     def _set(self, limit: int, appliers: int) -> None:

@@ -1,6 +1,6 @@
 """Compare the members' data to find a member with every acknowledged commit, and any diverged members. Pure.
 
-The members' supervisors and ``swarmbook recover`` both decide with :func:`choose`.
+The members' supervisors and ``swarmbook recover`` both decide with :func:`choose_bootstrap_member`.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ NO_POSITION = Position("00000000-0000-0000-0000-000000000000", -1)
 Fork = tuple[Position, str]
 
 
-class Condition(str, Enum):
+class DatadirCondition(str, Enum):
     """The condition of a member's datadir, which determines whether the cluster can continue from it."""
 
     SOUND = "sound"
@@ -50,7 +50,7 @@ class Condition(str, Enum):
 
 
 @dataclass(frozen=True)
-class Data:
+class DatadirState:
     """The data of a member whose server is stopped.
 
     Args:
@@ -60,14 +60,14 @@ class Data:
             position cannot be read. The other members do not receive this flag.
     """
 
-    condition: Condition = Condition.NONE
+    condition: DatadirCondition = DatadirCondition.NONE
     position: Position | None = None
     forks: tuple[Fork, ...] = ()
     irreplaceable: bool = False
 
 
 @dataclass(frozen=True)
-class Choice:
+class BootstrapChoice:
     """The member from which the cluster can continue without loss, or the reasons why there is none.
 
     Args:
@@ -81,16 +81,16 @@ class Choice:
     missing: tuple[str, ...] = ()
 
 
-def choose(members: Mapping[str, Data | None]) -> Choice:
+def choose_bootstrap_member(members: Mapping[str, DatadirState | None]) -> BootstrapChoice:
     """Find the member that provably holds every acknowledged commit.
 
     A commit is on the disk of the member that acknowledged it, and possibly on no other. So every member must report.
 
     Example:
-        >>> behind, ahead = (Data(Condition.SOUND, Position("u", seqno)) for seqno in (7, 9))
-        >>> choose({"a": behind, "b": ahead}).best
+        >>> behind, ahead = (DatadirState(DatadirCondition.SOUND, Position("u", seqno)) for seqno in (7, 9))
+        >>> choose_bootstrap_member({"a": behind, "b": ahead}).best
         'b'
-        >>> choose({"a": behind, "b": ahead, "c": None}).obstacles
+        >>> choose_bootstrap_member({"a": behind, "b": ahead, "c": None}).obstacles
         ('no report from c',)
 
     Args:
@@ -105,7 +105,7 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
     positions = {
         name: data.position for name, data in reported.items() if data.position and data.position != NO_POSITION
     }
-    sound = [name for name in positions if reported[name].condition is Condition.SOUND]
+    sound = [name for name in positions if reported[name].condition is DatadirCondition.SOUND]
     # Find the cluster UUIDs that a forced recovery has replaced. An operator has already accepted the loss of any
     # commits made under those UUIDs after the fork.
     replaced = {
@@ -127,10 +127,10 @@ def choose(members: Mapping[str, Data | None]) -> Choice:
             for name, position in current.items()
             if position.seqno > current[best].seqno
         ]
-    return Choice("" if obstacles else best, tuple(obstacles), missing)
+    return BootstrapChoice("" if obstacles else best, tuple(obstacles), missing)
 
 
-def divergence_point(first: Data, other: Data) -> int | None:
+def divergence_point(first: DatadirState, other: DatadirState) -> int | None:
     """Return the seqno after which two members with the same UUID diverge, or None if they do not."""
     if first.position is None or other.position is None or first.position.uuid != other.position.uuid:
         return None
@@ -141,7 +141,7 @@ def divergence_point(first: Data, other: Data) -> int | None:
     )
 
 
-def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
+def diverged(data: DatadirState, uuid: str, forks: Sequence[Fork]) -> bool:
     """Tell whether a member's datadir may hold transactions that a cluster lacks.
 
     Args:
@@ -150,7 +150,7 @@ def diverged(data: Data, uuid: str, forks: Sequence[Fork]) -> bool:
         forks: The cluster's forks.
     """
     position = data.position
-    if data.irreplaceable or position is None or data.condition is Condition.NONE:
+    if data.irreplaceable or position is None or data.condition is DatadirCondition.NONE:
         return data.irreplaceable
     if any(seqno < position.seqno for seqno in _unshared_fork_seqnos(position.uuid, data.forks, forks)):
         return True

@@ -35,7 +35,7 @@ class Links:
         self._sockets: dict[str, str] = {}
         self._broken = False
 
-    def broken(self, others: Collection[str]) -> bool:
+    def any_closed(self, others: Collection[str]) -> bool:
         """Tell whether the connection to any of these member addresses has closed.
 
         A member that was never connected is ignored, because another member relays its messages.

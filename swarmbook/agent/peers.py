@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from swarmbook.agent.history import UUID, Condition, Data, read_forks, read_position
+from swarmbook.agent.history import UUID, DatadirCondition, DatadirState, read_forks, read_position
 from swarmbook.agent.paths import REPORT_FILE
 from swarmbook.agent.startup import Decision, Report, State
 
@@ -63,8 +63,8 @@ def read_report(address: str, answer: bytes) -> Report | None:
             state,
             _validated_uuid(startup.get("ticket", "")),
             tuple(map(_validated_name, startup.get("members", ()))),
-            Data(
-                Condition(startup.get("condition", "none")),
+            DatadirState(
+                DatadirCondition(startup.get("condition", "none")),
                 read_position(startup.get("position", "")),
                 read_forks(body.get("forks", ())),
             ),

@@ -28,7 +28,7 @@ class PollInterval:
     def __init__(self) -> None:
         self._interval = POLL_INTERVAL_S
 
-    def pause(self, took_s: float, *, answered: bool, idle: bool = False, listening: bool = True) -> float:
+    def next_sleep_s(self, took_s: float, *, answered: bool, idle: bool = False, listening: bool = True) -> float:
         """Return the seconds to sleep after a poll that took ``took_s`` seconds."""
         if not listening:
             self._interval = STARTUP_INTERVAL_S

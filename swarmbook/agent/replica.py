@@ -226,7 +226,7 @@ class ReplicaControl:
             why = "it is not in a primary component" if uuid else " ".join(output.split())[:200] or "no answer"
             error = f"{address[0]}:{address[1]}: {why}"
         else:
-            recorded = self._history(uuid[0])
+            recorded = self._recorded_source_uuid(uuid[0])
             self._diverged = recorded not in ("", uuid[0])
             if self._diverged:
                 error = f"{following.source} has started a new history ({uuid[0]}, was {recorded}): swarmbook explain standby-diverged"
@@ -237,7 +237,7 @@ class ReplicaControl:
         self._error = error
         return not error
 
-    def _history(self, current: str) -> str:
+    def _recorded_source_uuid(self, current: str) -> str:
         """Return the source's recorded UUID, or an empty string on error. If none is recorded, store ``current``."""
         read = "SELECT 'history', history FROM swarmbook.following WHERE id = 1;"
         record = f"UPDATE swarmbook.following SET history = '{current}' WHERE id = 1 AND history = '';"  # noqa: S608 - matched by UUID

@@ -1,7 +1,7 @@
 """Decide what a member's supervisor does next: wait, join, resume, bootstrap or restart its server. Pure.
 
 A member joins any member that is in a primary component. If there is none, the members resume together once all of them
-have reported and :func:`~swarmbook.agent.history.choose` finds that nothing can be lost.
+have reported and :func:`~swarmbook.agent.history.choose_bootstrap_member` finds that nothing can be lost.
 
 Reports can be out of date. So whenever a member begins to wait, it reports a new random ID, its *ticket*, and it starts
 at most one server per ticket. To resume, each member gives Galera a saved view whose member IDs are the tickets. Galera
@@ -15,11 +15,19 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import takewhile
 
-from swarmbook.agent.history import NO_POSITION, Condition, Data, Fork, Position, choose, diverged
+from swarmbook.agent.history import (
+    NO_POSITION,
+    DatadirCondition,
+    DatadirState,
+    Fork,
+    Position,
+    choose_bootstrap_member,
+    diverged,
+)
 
 #: Appears in ``waits_for`` instead of a member's name when only an operator's decision can end the wait.
 OPERATOR = "operator"
-#: The reason that a member reports while it obeys :attr:`Orders.hold`, to confirm that it received the order.
+#: The reason that a member reports while it obeys :attr:`StartupOrders.hold`, to confirm that it received the order.
 HOLD_REASON = "swarmbook recover is comparing the members"
 #: The grace period, in seconds. Galera gets this long to recover by itself, and a new cluster waits this long for a
 #: late member.
@@ -66,7 +74,7 @@ class Report:
     state: State = State.UNKNOWN
     ticket: str = ""
     members: tuple[str, ...] = ()
-    data: Data = Data()  # noqa: RUF009 - immutable
+    data: DatadirState = DatadirState()  # noqa: RUF009 - immutable
     history: str = ""
     view: View = ()
     changing: bool = False
@@ -76,7 +84,7 @@ class Report:
 
 
 @dataclass(frozen=True)
-class Orders:
+class StartupOrders:
     """Instructions that swarmbook leaves for a member as files in its data folder.
 
     Args:
@@ -133,7 +141,7 @@ class Decision:
     new_history: bool = False
 
 
-def decide(me: Report, peers: Sequence[Report], orders: Orders) -> Decision:
+def decide(me: Report, peers: Sequence[Report], orders: StartupOrders) -> Decision:
     """Decide the supervisor's next action from its own report, the other members' reports and its orders."""
     if me.state in (State.PRIMARY, State.UNKNOWN):
         return Decision()
@@ -144,16 +152,16 @@ def decide(me: Report, peers: Sequence[Report], orders: Orders) -> Decision:
     return _join(me, serving) if serving else _decide_after_outage(me, others, orders)
 
 
-def data_when_joining(data: Data, decision: Decision) -> Data:
+def data_when_joining(data: DatadirState, decision: Decision) -> DatadirState:
     """Return the data that a member reports while it joins or resumes, and after an interrupted state transfer."""
     same_history = data.position is None or decision.history in ("", data.position.uuid)
     if data.irreplaceable and same_history:
         # Keep the position, so that recovery from an outage still considers this member. The other members may not have
         # applied its last commits yet.
-        return Data(Condition.NONE, data.position, decision.forks)
+        return DatadirState(DatadirCondition.NONE, data.position, decision.forks)
     if decision.set_aside or data.position is None or not same_history:
-        return Data(Condition.NONE, NO_POSITION, decision.forks)
-    return Data(data.condition, data.position, decision.forks)
+        return DatadirState(DatadirCondition.NONE, NO_POSITION, decision.forks)
+    return DatadirState(data.condition, data.position, decision.forks)
 
 
 def _other_reports(me: Report, peers: Sequence[Report]) -> dict[str, Report | None]:
@@ -190,8 +198,8 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
     )
 
 
-def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders: Orders) -> Decision:
-    usable, unsafe = me.data.condition is not Condition.NONE, me.data.condition is Condition.UNSAFE
+def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders: StartupOrders) -> Decision:
+    usable, unsafe = me.data.condition is not DatadirCondition.NONE, me.data.condition is DatadirCondition.UNSAFE
     if usable and (position := orders.chosen) is not None and position == me.data.position:
         # Drop the forks beyond this member's position. The member may have copied those forks from the cluster when it
         # began to join.
@@ -211,7 +219,9 @@ def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders
         if peer.state is State.RESUMING and (me.name, me.ticket) in peer.view:
             return _resume(me, reported, peer.view, peer.history, peer.data.forks)
     waiting = {each.name: each for each in (me, *reported) if each.state is State.WAITING}
-    choice = choose({name: waiting[name].data if name in waiting else None for name in sorted([me.name, *others])})
+    choice = choose_bootstrap_member(
+        {name: waiting[name].data if name in waiting else None for name in sorted([me.name, *others])}
+    )
     if choice.best:
         best = waiting[choice.best].data
         assert best.position is not None
@@ -236,7 +246,7 @@ def _wait_for(names: tuple[str, ...]) -> Decision:
 
 
 def _decide_restart(
-    me: Report, others: Mapping[str, Report | None], serving: Sequence[Report], orders: Orders
+    me: Report, others: Mapping[str, Report | None], serving: Sequence[Report], orders: StartupOrders
 ) -> Decision:
     """Decide whether to stop a server that is not in a primary component. Stopping it never loses a commit."""
     if serving:

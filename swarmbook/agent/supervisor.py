@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones, vitals
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP_SIZE
-from swarmbook.agent.history import Condition, Data, Position
+from swarmbook.agent.history import DatadirCondition, DatadirState, Position
 from swarmbook.agent.paths import DATA, READY_MARKER, REPORT_FILE, ROOT, RUN, SOCKET, STARTING_MARKER, VISIBLE_IN_DNS
 from swarmbook.agent.processes import (
     AS_MYSQL,
@@ -94,7 +94,7 @@ class Supervisor:
             if me.state is State.PRIMARY and me.synced:
                 self._finish_start()
             settled = me.state in (State.PRIMARY, State.UNKNOWN)
-            self._handle(decide(me, () if settled else self._peers(), datadir.read_orders(me.name)), me.state)
+            self._handle(decide(me, () if settled else self._peers(), datadir.read_startup_orders(me.name)), me.state)
             poll_fast = (
                 time.monotonic() - self._state_since < _FAST_POLL_PERIOD_S and len(me.members) <= MAX_SMALL_GROUP_SIZE
             )
@@ -121,14 +121,14 @@ class Supervisor:
         created_database = "".join(datadir.read(datadir.INITIAL_MEMBERS_FILE).split()[:1])
         if created_database == self._report.name:
             VISIBLE_IN_DNS.touch()
-            self._copy_server = bootstrap.serve_copy(self._settings, self._processes)
+            self._copy_server = bootstrap.serve_datadir(self._settings, self._processes)
         elif created_database and not datadir.has_data():
             STARTING_MARKER.write_text(f"waiting for {created_database} to bootstrap the cluster\n")
             VISIBLE_IN_DNS.touch()
             deadline, next_check = time.monotonic() + self._settings.timeout_s, 0.0
             pause_s = 0.1 if len(datadir.read_members(self._report.name)) <= MAX_SMALL_GROUP_SIZE else 1.0
             while (
-                not bootstrap.fetch_copy(self._settings, self._processes, created_database)
+                not bootstrap.fetch_datadir(self._settings, self._processes, created_database)
                 and time.monotonic() < deadline
             ):
                 if time.monotonic() > next_check:
@@ -146,7 +146,7 @@ class Supervisor:
     def _begin_wait(self) -> None:
         """Read the position of the stopped server's data, and report it with a new ticket."""
         self._settings.configure("")
-        data, self._recovered = datadir.examine(self._processes)
+        data, self._recovered = datadir.inspect_datadir(self._processes)
         self._state_since, self._has_time_zones = time.monotonic(), False
         self._report = Report(
             self._report.name, State.WAITING, _new_uuid(), datadir.read_members(self._report.name), data
@@ -216,10 +216,10 @@ class Supervisor:
         settings, action = self._settings, decision.action
         if self._copy_server is not None:
             self._copy_server.terminate()
-        datadir.consume_orders()
+        datadir.consume_startup_orders()
         data = self._prepare_bootstrap(decision) if action is Action.BOOTSTRAP else self._prepare_join(decision)
         extra_lines = []
-        if data.condition is Condition.SOUND and not decision.new_history:
+        if data.condition is DatadirCondition.SOUND and not decision.new_history:
             if action is Action.RESUME and not self._recovered and settings.custom_value("wsrep_gtid_mode") is not None:
                 self._recovered = datadir.recover_position(self._processes)
             gtid = self._recovered.partition(",")[2]
@@ -254,7 +254,7 @@ class Supervisor:
         new = ["--wsrep-new-cluster"] if action is Action.BOOTSTRAP else []
         self._processes.start_server(*new, environment=environment)
 
-    def _prepare_bootstrap(self, decision: Decision) -> Data:
+    def _prepare_bootstrap(self, decision: Decision) -> DatadirState:
         position, forks = self._report.data.position, self._report.data.forks
         assert position is not None
         if decision.new_history:
@@ -264,16 +264,16 @@ class Supervisor:
             position = Position(_new_uuid(), 0)
             log(f"starting the new history {position.uuid} from {self._report.data.position}")
         datadir.allow_bootstrap(position)
-        return Data(Condition.SOUND, position, forks)
+        return DatadirState(DatadirCondition.SOUND, position, forks)
 
-    def _prepare_join(self, decision: Decision) -> Data:
+    def _prepare_join(self, decision: Decision) -> DatadirState:
         data = data_when_joining(self._report.data, decision)
         # Record the position before changing the datadir. Otherwise, after a power cut, the member could have an empty
         # datadir and report the lower position that was recorded for an earlier state transfer.
         datadir.write(datadir.POSITION_BEFORE_TRANSFER, f"{data.position or 'unknown'}\n")
         if decision.set_aside:
             datadir.move_aside()
-        if data.condition is not Condition.SOUND:
+        if data.condition is not DatadirCondition.SOUND:
             datadir.force_full_state_transfer()
         datadir.write_forks(decision.forks)
         return data

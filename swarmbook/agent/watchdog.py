@@ -89,13 +89,13 @@ class Watchdog:
         if self._finished_writes != self.disk.finished_writes:  # a disk that finishes its writes is slow, not hung
             self._finished_writes = self.disk.finished_writes
             self._durations.pop(stalls.HUNG_DISK, None)
-        durations = self._measure({
+        durations = self._update_durations({
             "backlog": idle and (not answered or blocks_clients or status["local_recv_queue"] != "0"),
             "stall": idle and (blocks_clients or status["flow_control_requested"] == "true" or failed),
             stalls.FULL_DISK: self.disk.full,
             stalls.HUNG_DISK: idle and self.disk.writing and not any(each.changes_schema for each in sessions),
             stalls.HUNG_SERVER: hung,
-            stalls.HUNG_COMMIT: unexplained and self._is_overtaken_writer(),
+            stalls.HUNG_COMMIT: unexplained and self._is_lagging_writer(),
             stalls.HUNG_SUPERVISOR: self._wakeups == previous_wakeups,
         })  # fmt: skip
         fault, stalled_s = stalls.first_overdue_fault(durations), durations.get("stall", 0.0)
@@ -113,7 +113,7 @@ class Watchdog:
         )
         return sessions
 
-    def _is_overtaken_writer(self) -> bool:
+    def _is_lagging_writer(self) -> bool:
         return (
             self._is_writer()
             and not vitals.server_is_busy()
@@ -141,7 +141,7 @@ class Watchdog:
                 return [int(row[0]) for row in rows if row[0].isdecimal()]
         return []
 
-    def _measure(self, conditions: Mapping[str, bool]) -> Mapping[str, float]:
+    def _update_durations(self, conditions: Mapping[str, bool]) -> Mapping[str, float]:
         """Return the seconds for which each true condition has been true without interruption."""
         now = time.monotonic()
         round_s, self._last_round = min(now - self._last_round, _MAX_ROUND_S), now

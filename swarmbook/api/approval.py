@@ -10,7 +10,7 @@ import click
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, UsageError
 from swarmbook.base.terminal import say
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model.change import Action, Word, typed
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.record.evidence import user
@@ -48,7 +48,7 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
             code=Code.APPROVED_ANOTHER_PLAN,
         )
     approvals = []
-    for word, changes in plan.words().items():
+    for word, changes in plan.changes_by_word().items():
         items = [f"{change.host}: {sentence(change)}" for change in changes]
         custom = any(change.action is Action.CUSTOM for change in changes)
         say(
@@ -62,7 +62,7 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
             monthly = sum(cost.monthly for cost in new)
             price = f"{monthly:.2f} a month" if monthly else f"{sum(cost.hourly for cost in new):.3f} an hour"
             known = all(cost.priced for cost in new)
-            say(f"  {many(len(new), 'machine')}, {price if known else 'price not known'}", err=err)
+            say(f"  {format_count(len(new), 'machine')}, {price if known else 'price not known'}", err=err)
         approvals.append(
             Approval(
                 word,

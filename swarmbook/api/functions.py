@@ -18,7 +18,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
-from swarmbook.params.own import own_notebook
+from swarmbook.params.own import read_user_notebook
 from swarmbook.params.standalone import declared_cluster
 from swarmbook.params.without import without_nodes
 from swarmbook.state.cluster import Cluster
@@ -54,7 +54,7 @@ def load_target(
                     wanted="a parameter file, your own notebook, --plan FILE or --resume RUN",
                     next="swarmbook run params/lab.yaml",
                 )
-            usual = home() / "params" / f"{declared_cluster([own_notebook(name) for name in names])}.yaml"
+            usual = home() / "params" / f"{declared_cluster([read_user_notebook(name) for name in names])}.yaml"
             file = os.path.relpath(usual) if usual.is_file() and not renamed else None
         use_file("" if renamed else file or os.fspath(params or ""))
         params = load_params(file, given=given, notebook=only)

@@ -13,20 +13,20 @@ from swarmbook.base.text import join_with_verb, shell_quoted
 from swarmbook.model.notebooks import NotebookSelection, reference, references
 from swarmbook.model.phases import PHASES, ROTATIONS, PhaseId, rotation_phases
 from swarmbook.model.plan import Plan, read_plan
-from swarmbook.model.registry import Kind, numbers_of
+from swarmbook.model.registry import Kind, phase_numbers
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, differing, params_from_record
 from swarmbook.params.overrides import OVERRIDE_OPTION
-from swarmbook.params.own import own_notebook
+from swarmbook.params.own import read_user_notebook
 from swarmbook.params.standalone import describes_cluster
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
-    from swarmbook.record.resume import Parent
+    from swarmbook.record.resume import ResumableRun
 
 
 # Notebook 00 is in this list, but runs only when it is selected by number.
-BUILD_NOTEBOOKS = numbers_of(Kind.START, Kind.BUILD)
+BUILD_NOTEBOOKS = phase_numbers(Kind.START, Kind.BUILD)
 #: The built-in notebooks that `run --only` accepts. Every other built-in notebook has its own command.
 _RUNNABLE_ALONE = [
     *BUILD_NOTEBOOKS,
@@ -48,9 +48,9 @@ COMMAND_NOTEBOOKS = {
         *(number for number in PHASES[PhaseId.DESTROY].undoes if PHASES[number].kind is Kind.BUILD),
     ],
     "rotate": rotation_phases(ROTATIONS),
-    "replace": [PhaseId.REPLACE_NODE, *numbers_of(Kind.BUILD)],
+    "replace": [PhaseId.REPLACE_NODE, *phase_numbers(Kind.BUILD)],
     "restore": [PhaseId.RESTORE, PhaseId.GALERA, PhaseId.VERIFY_GALERA],
-    "scale": [PhaseId.SCALE, *numbers_of(Kind.BUILD)],
+    "scale": [PhaseId.SCALE, *phase_numbers(Kind.BUILD)],
 }
 
 
@@ -174,7 +174,7 @@ def _named_notebooks(notebooks: NotebookSelection, allowed: list[str]) -> list[s
     return names
 
 
-def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, Parent]:
+def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, ResumableRun]:
     """Return the run to resume, and the parameters that are stored in its record."""
     from swarmbook.record.resume import read_run_to_resume
     from swarmbook.record.trust import require_trusted_run
@@ -219,7 +219,7 @@ def plan_to_apply(
     cluster = Cluster(stored.cluster)
     shown = loaded.reviews.items()
     if loaded.cluster != cluster.name or any(
-        r != build_review(own_notebook(n), loaded.parameters, cluster) for n, r in shown
+        r != build_review(read_user_notebook(n), loaded.parameters, cluster) for n, r in shown
     ):
         raise UsageError(
             "the code or values that the plan shows differ from those that would run",

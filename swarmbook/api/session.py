@@ -21,20 +21,20 @@ from swarmbook.api.results import Run
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import current_file
-from swarmbook.base.process import allow_open_files
+from swarmbook.base.process import raise_open_file_limit
 from swarmbook.base.secrets import register_references
 from swarmbook.base.terminal import say
-from swarmbook.base.text import many, shell_quoted
+from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.model.change import typed
 from swarmbook.model.checks import CheckTable
-from swarmbook.model.notebooks import OwnNotebook, notebook_path
+from swarmbook.model.notebooks import UserNotebook, notebook_path
 from swarmbook.model.phases import PHASES, PhaseId
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.registry import Kind, phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params
 from swarmbook.params.accounts import parse_user, password_name
-from swarmbook.params.own import notebook_values, own_notebook, stored_values, uses_parameter
+from swarmbook.params.own import notebook_values, read_user_notebook, stored_values, uses_parameter
 from swarmbook.params.standalone import host_names, is_standalone
 from swarmbook.render.changes import summary
 from swarmbook.state.billing import billing_notice, forget_orders
@@ -42,7 +42,7 @@ from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
     from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
-    from swarmbook.record.resume import Parent
+    from swarmbook.record.resume import ResumableRun
     from swarmbook.record.signing import SignatureInfo
     from swarmbook.runner.console import Console
     from swarmbook.runner.failure import LogCollector
@@ -89,7 +89,7 @@ class Session:
     quiet: bool = False
     cell_timeout: int | None = None
     signing_key: str | None = None
-    parent: Parent | None = None
+    parent: ResumableRun | None = None
     plan: Plan | None = None
     yes: bool = False
     approve: str | None = None
@@ -98,7 +98,7 @@ class Session:
     plan_file: Path | None = None
     checks_only: bool = False
 
-    def approved(self, cluster: Cluster) -> tuple[Plan | None, list[Approval]]:
+    def obtain_approval(self, cluster: Cluster) -> tuple[Plan | None, list[Approval]]:
         """Return the plan that limits the run, and its approvals.
 
         Raises:
@@ -117,7 +117,7 @@ class Session:
         from swarmbook.runner.hooks import call_hooks, resolve_hooks
 
         cluster = Cluster(self.params.cluster, home())
-        chapters = {number: self._build_chapter(number, cluster) for number in self.numbers}
+        chapters = {number: self._build_notebook_job(number, cluster) for number in self.numbers}
         if self._standalone:
             # Called only for validation: it raises ParameterError if the list of hosts is ambiguous.
             host_names(self.params)
@@ -125,7 +125,7 @@ class Session:
         self._require_second_approver(cluster)
         hooks = resolve_hooks(self.params, cluster.root)
         signatures = self._plan_signatures(cluster)
-        plan, approvals = self.approved(cluster)
+        plan, approvals = self.obtain_approval(cluster)
         changes = plan.changes if plan is not None else []
         if plan is not None and not changes and all(phase_of(number).kind is Kind.TEARDOWN for number in self.numbers):
             say(f"Nothing to {'cancel' if '91' in self.numbers else 'destroy'}.")
@@ -148,23 +148,23 @@ class Session:
         return Run(result.folder, result.exit_code)
 
     @cached_property
-    def _user_notebooks(self) -> dict[str, OwnNotebook]:
-        return {number: own_notebook(number) for number in self.numbers if number not in PHASES}
+    def _user_notebooks(self) -> dict[str, UserNotebook]:
+        return {number: read_user_notebook(number) for number in self.numbers if number not in PHASES}
 
     @cached_property
     def _standalone(self) -> bool:
         return is_standalone(self.params, self.numbers)
 
     def _require_second_approver(self, cluster: Cluster) -> None:
-        from swarmbook.record.approvals import missing_approval
-        from swarmbook.record.signing import Signing
+        from swarmbook.record.approvals import missing_approval_reason
+        from swarmbook.record.signing import SigningKey
 
         approvers = approvers_file(cluster.root)
         if approvers is None or (
             self.checks_only and not any(each.unknown_cells for each in self._user_notebooks.values())
         ):
             return
-        reason = missing_approval(self.plan_file, self.plan, Signing(cluster, self.signing_key), approvers)
+        reason = missing_approval_reason(self.plan_file, self.plan, SigningKey(cluster, self.signing_key), approvers)
         if not reason:
             return
         file, first, digest = self.plan_file, "", ""
@@ -187,15 +187,15 @@ class Session:
 
     def _describe_target(self) -> str:
         if not self._standalone:
-            return f"cluster {self.params.cluster}, {many(len(self.params.nodes), 'node')}"
+            return f"cluster {self.params.cluster}, {format_count(len(self.params.nodes), 'node')}"
         hosts = [] if all(each.is_plain for each in self._user_notebooks.values()) else host_names(self.params)
-        return self.params.cluster + (f", {many(len(hosts), 'host')}" if hosts else "")
+        return self.params.cluster + (f", {format_count(len(hosts), 'host')}" if hosts else "")
 
     @property
     def _only_verifies(self) -> bool:
         return self.checks_only or all(phase_of(number).only_verifies for number in self.numbers)
 
-    def _build_chapter(self, number: str, cluster: Cluster) -> NotebookJob:
+    def _build_notebook_job(self, number: str, cluster: Cluster) -> NotebookJob:
         from swarmbook.model.results import NotebookJob
 
         own = list(self._user_notebooks.values())
@@ -255,13 +255,13 @@ class Session:
         approvals: list[Approval],
         signatures: list[tuple[Path, SignatureInfo]],
     ) -> RunResult:
-        from swarmbook.record.evidence import Evidence
+        from swarmbook.record.evidence import RunRecorder
         from swarmbook.record.runs import create_run_folder
-        from swarmbook.record.signing import Signing
+        from swarmbook.record.signing import SigningKey
         from swarmbook.runner.console import Console
         from swarmbook.runner.run import run_notebooks
 
-        signing = Signing(cluster, self.signing_key)
+        signing = SigningKey(cluster, self.signing_key)
         console = Console(io.StringIO() if self.quiet else sys.stderr if self.as_json else sys.stdout, quiet=self.quiet)
         like_papermill = (
             self._standalone
@@ -290,14 +290,14 @@ class Session:
                 cell_timeout_s=self.cell_timeout,
                 cwd=Path.cwd() if like_papermill else cluster.root,
                 cluster=cluster.folder,
-                evidence=Evidence(folder, cluster, signing, self.parent, note, self.reason or "", signatures),
+                evidence=RunRecorder(folder, cluster, signing, self.parent, note, self.reason or "", signatures),
                 plan=plan,
                 approvals=approvals,
                 on_failure=None if self._standalone else _log_collector(self.params, folder, console),
                 continue_on_failure=self._only_verifies,
             )
             if result.exit_code == 0:
-                cluster.record_generated()
+                cluster.record_irreplaceable_files()
                 if any(phase_of(number).database_available for number in self.numbers):
                     forget_orders(cluster)
             if address := self.params.runs_store:
@@ -323,11 +323,11 @@ def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
     # Planning a user's notebook executes its cells, so plan it only if a text search suggests that it is destructive. A
     # destructive step that the search misses still requires confirmation when it runs.
     own = any(
-        own_notebook(number).mentions(r"destructive|\bWord\b|swarmbook\.phases")
+        read_user_notebook(number).mentions(r"destructive|\bWord\b|swarmbook\.phases")
         for number in numbers
         if number not in PHASES
     )
-    return own or any(phase.removes or (phase.wipes_disks and params.wipe_disks) for phase in phases)
+    return own or any(phase.is_destructive or (phase.wipes_disks and params.wipe_disks) for phase in phases)
 
 
 def _differs_from_last_run(result: RunResult) -> bool:
@@ -374,7 +374,7 @@ def _files_using_secrets_of(cluster: Cluster) -> list[str]:
 
 def _preflight(params: Params, cluster: Cluster, numbers: list[str]) -> None:
     """Run the checks that need no notebook and that parameter validation does not cover."""
-    allow_open_files()
+    raise_open_file_limit()
     register_secrets(params)
     if {PhaseId.GALERA, PhaseId.VERIFY_GALERA} & set(numbers):
         for user, reference in map(parse_user, params.mariadb_users):

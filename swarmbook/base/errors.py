@@ -33,7 +33,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.hints import insert_params_file
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 
 __all__ = [
     "ERROR_MIME",
@@ -96,8 +96,10 @@ class SwarmbookError(Exception):
     ) -> None:
         super().__init__(what)
         # The text often comes from a host, an engine or a service, so sanitize it.
-        self.what = plain(what)
-        self.where, self.wanted, self.seen, self.next = (text and plain(text) for text in (where, wanted, seen, next))
+        self.what = sanitize_text(what)
+        self.where, self.wanted, self.seen, self.next = (
+            text and sanitize_text(text) for text in (where, wanted, seen, next)
+        )
         if code is not None:
             self.code = Code(code)
 
@@ -120,7 +122,7 @@ class SwarmbookError(Exception):
                 head, *rest = str(value).rstrip().splitlines() or [""]
                 lines.append(f"  {label + ':':<10}{head}")
                 lines.extend(f"            {line}" for line in rest)
-        return plain("\n".join(lines))
+        return sanitize_text("\n".join(lines))
 
     # Overridden so that pickling keeps all fields.
     def __reduce__(self) -> tuple[Any, ...]:

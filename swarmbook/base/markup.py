@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 
 #: Elements that are written as self-closing tags when they are empty.
 _SELF_CLOSING = frozenset(("br", "circle", "hr", "img", "line", "meta", "path", "rect"))
@@ -26,10 +26,10 @@ def escape(value: object) -> Markup:
         >>> escape(tag("b", "<b>"))
         '<b>&lt;b&gt;</b>'
     """
-    return value if isinstance(value, Markup) else Markup(html.escape(plain(str(value))))
+    return value if isinstance(value, Markup) else Markup(html.escape(sanitize_text(str(value))))
 
 
-def joined(parts: Iterable[object], between: object = "") -> Markup:
+def join_markup(parts: Iterable[object], between: object = "") -> Markup:
     """Join parts with a separator, escaping everything that is not :class:`Markup`."""
     return Markup(escape(between).join(escape(part) for part in parts))
 
@@ -53,7 +53,7 @@ def tag(name: str, *parts: object, **attributes: object) -> Markup:
     )
     if name in _SELF_CLOSING and not parts:
         return Markup(f"<{name}{rendered}/>")
-    return Markup(f"<{name}{rendered}>{joined(parts)}</{name}>")
+    return Markup(f"<{name}{rendered}>{join_markup(parts)}</{name}>")
 
 
 def _attribute_name(key: str) -> str:

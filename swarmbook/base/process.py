@@ -38,7 +38,7 @@ def handle_signals(handler: Callable[[int, FrameType | None], Any] = signal.defa
             signal.signal(signum, old if old is not None else signal.SIG_DFL)
 
 
-def allow_open_files() -> None:
+def raise_open_file_limit() -> None:
     """Raise the soft limit on open files for this process and its children.
 
     Raises:

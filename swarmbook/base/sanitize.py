@@ -19,11 +19,11 @@ _UNPRINTABLE = re.compile(
 )
 
 
-def plain(text: str) -> str:
+def sanitize_text(text: str) -> str:
     r"""Remove colour sequences, convert CRLF to LF, and escape control characters other than tab and newline.
 
     Example:
-        >>> plain("\x1b[31mred\x1b[0m, and \x1b]0;a title\x07\r\n")
+        >>> sanitize_text("\x1b[31mred\x1b[0m, and \x1b]0;a title\x07\r\n")
         'red, and \\x1b]0;a title\\x07\n'
     """
     if text.isascii() and text.isprintable():
@@ -36,11 +36,13 @@ def _escape_match(found: re.Match[str]) -> str:
 
 
 def sanitize_data(data: Any) -> Any:
-    """Apply :func:`plain` to every string in parsed JSON, including the keys."""
+    """Apply :func:`sanitize_text` to every string in parsed JSON, including the keys."""
     if isinstance(data, str):
-        return plain(data)
+        return sanitize_text(data)
     if isinstance(data, dict):
-        return {plain(key) if isinstance(key, str) else key: sanitize_data(value) for key, value in data.items()}
+        return {
+            sanitize_text(key) if isinstance(key, str) else key: sanitize_data(value) for key, value in data.items()
+        }
     if isinstance(data, list):
         return [sanitize_data(value) for value in data]
     return data

@@ -44,7 +44,7 @@ __all__ = [
     "register_references",
     "resolve",
     "token",
-    "watch",
+    "watch_cluster_folder",
 ]  # fmt: skip
 
 #: The pattern of a reference, in pydantic's regular expression syntax. It accepts the same paths as
@@ -121,7 +121,7 @@ def register_references(values: object, cwd: Path | None = None) -> None:
                 register(_read_reference(found[1], place))
 
 
-def watch(cluster: Path) -> None:
+def watch_cluster_folder(cluster: Path) -> None:
     """Register all current and future secrets and private keys in a cluster's folder, which need not exist yet."""
     with _lock:
         for folder in (cluster, cluster / "secrets", cluster / "pki"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from swarmbook.base.hints import insert_params_file
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 
 
 def say(text: str, *, err: bool = False, nl: bool = True) -> None:
@@ -15,4 +15,4 @@ def say(text: str, *, err: bool = False, nl: bool = True) -> None:
     """
     context = click.get_current_context(silent=True)
     is_json = not err and context is not None and context.params.get("as_json")
-    click.echo(plain(text if is_json else insert_params_file(text)), err=err, nl=nl)
+    click.echo(sanitize_text(text if is_json else insert_params_file(text)), err=err, nl=nl)

@@ -20,11 +20,11 @@ def join_with_verb(names: Iterable[str], one: str, several: str) -> str:
     return f"{', '.join(listed)} {one if len(listed) == 1 else several}"
 
 
-def many(number: int, noun: str, several: str = "") -> str:
+def format_count(number: int, noun: str, several: str = "") -> str:
     """Format a count with its noun. ``several`` gives an irregular plural.
 
     Example:
-        >>> many(1, "host"), many(1200, "check"), many(2, "entry", "entries")
+        >>> format_count(1, "host"), format_count(1200, "check"), format_count(2, "entry", "entries")
         ('1 host', '1,200 checks', '2 entries')
     """
     return f"{number:,} {noun if number == 1 else several or noun + 's'}"

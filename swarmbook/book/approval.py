@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from swarmbook.base.errors import ConfirmationMissing
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.model.change import Change, Word, typed
 from swarmbook.model.plan import FILE, Plan, read_plan
@@ -44,7 +44,7 @@ def confirm(book: Book, changes: Iterable[Change]) -> None:
         if book.params.confirm == confirmation or book.grants(confirmation, items):
             continue
         raise ConfirmationMissing(
-            f"not confirmed: {many(len(items), 'item')} would be {_PAST_PARTICIPLES[word]}",
+            f"not confirmed: {format_count(len(items), 'item')} would be {_PAST_PARTICIPLES[word]}",
             wanted=f"confirm = {confirmation!r}",
             seen=f"confirm = {book.params.confirm!r}\n" + "\n".join(items),
             next=f"set confirm to {confirmation!r} in the parameters cell, or run the command in a terminal and type the word at the prompt",

@@ -17,18 +17,18 @@ from swarmbook.book.display import display
 from swarmbook.book.result import StepResult
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.node import Endpoint, Node
-from swarmbook.model.notebooks import OwnNotebook
+from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.params.standalone import host_names
 from swarmbook.render.widgets import confirm_box, is_interactive_kernel
-from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host
-from swarmbook.ssh.listed import ListedHost, with_openssh_defaults
+from swarmbook.ssh.listed import StandaloneHost, with_openssh_defaults
 from swarmbook.ssh.routes import RouteSettings
 from swarmbook.state.cluster import Cluster
 
@@ -64,7 +64,7 @@ class Book:
         self.cluster.register_secrets()
         self._fleet: Fleet | None = None
         #: The user's notebook that has opened this book, if any.
-        self.notebook: OwnNotebook | None = None
+        self.notebook: UserNotebook | None = None
         #: True during a plan or a verification. Steps then apply no changes, and cells may not run commands directly.
         self.checks_only = False
         #: Whether a person is running the notebook, in JupyterLab or an editor.
@@ -167,7 +167,7 @@ class Book:
             )
         settings = RouteSettings(self.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
         routes = with_openssh_defaults(settings).routes(p.hosts)
-        return {name: ListedHost(name, routes[name], self.cluster, self.transcript, **options) for name in p.nodes}
+        return {name: StandaloneHost(name, routes[name], self.cluster, self.transcript, **options) for name in p.nodes}
 
     @property
     def asked(self) -> list[Host]:
@@ -300,7 +300,7 @@ class Book:
                 code=Code.NODE_UNKNOWN,
             )
         data = input.reveal() if isinstance(input, Secret) else input
-        flow = Flow(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
+        flow = CommandStreams(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
         # Trust the command to be read-only if a step runs it in observe(), just as a probe is trusted.
         with self._with_flag("_command_trusted"):
             outputs = self.fleet.each(

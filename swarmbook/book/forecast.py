@@ -56,7 +56,7 @@ class PlannedBook(Book):
         """Plan a user's step instead of running it, and return an empty result. ``step`` is None for a check."""
         if step is not None:
             if self.notebook and any((each.phase, each.step) == (self.phase, step.name) for each in self.ahead.steps):
-                raise self.notebook.mistake(f"two steps are named {step.name}", next="give each step its own name")
+                raise self.notebook.usage_error(f"two steps are named {step.name}", next="give each step its own name")
             self.observing = True
             plan_step(self, step)
         self.observing, self.incomplete = False, True
@@ -84,7 +84,7 @@ class PlannedBook(Book):
     def fleet(self) -> Fleet:
         """The SSH connections to the nodes that can be probed now."""
         fleet = super().fleet
-        fleet.leave_out(self.ahead.absent)
+        fleet.remove_hosts(self.ahead.absent)
         return fleet
 
 

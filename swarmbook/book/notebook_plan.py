@@ -14,7 +14,7 @@ from typing import Any
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.secrets import mask, register_references
 from swarmbook.book.forecast import PlannedBook
-from swarmbook.model.notebooks import RUN_VARIABLE, Cell, OwnNotebook
+from swarmbook.model.notebooks import RUN_VARIABLE, Cell, UserNotebook
 from swarmbook.model.plan import PlannedStep, Review
 from swarmbook.params import Params
 from swarmbook.params.own import notebook_values, stored_values
@@ -24,7 +24,7 @@ from swarmbook.ssh.hosts import ChangeRefused
 from swarmbook.state.cluster import Cluster
 
 
-def build_review(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: Cluster) -> Review:
+def build_review(notebook: UserNotebook, stored: Mapping[str, Any], cluster: Cluster) -> Review:
     """Collect a notebook's code and the values that it will receive. Secrets are masked."""
     cluster.register_secrets()
     register_references([stored, [each.default for each in notebook.parameters.values()]], cluster.root)
@@ -41,7 +41,7 @@ def build_review(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: Clus
     return Review({name: mask(value) for name, value in values.items()}, notebook.unknown_cells, source)
 
 
-def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -> None:
+def plan_notebook(notebook: UserNotebook, params: Params, earlier: PlannedBook) -> None:
     """Add a notebook's steps to a plan. A cell that cannot be planned becomes a step whose changes are unknown.
 
 
@@ -82,7 +82,7 @@ def plan_notebook(notebook: OwnNotebook, params: Params, earlier: PlannedBook) -
                 del sys.modules[module]
 
 
-def _plan_cell(notebook: OwnNotebook, cell: Cell, namespace: dict[str, Any], book: PlannedBook, pending: bool) -> str:
+def _plan_cell(notebook: UserNotebook, cell: Cell, namespace: dict[str, Any], book: PlannedBook, pending: bool) -> str:
     """Execute a cell. Return the reason why it cannot be planned, or an empty string."""
     if "skip-execution" in cell.tags:
         return ""
@@ -93,7 +93,7 @@ def _plan_cell(notebook: OwnNotebook, cell: Cell, namespace: dict[str, Any], boo
         exec(compile(cell.tree, file, "exec", dont_inherit=True), namespace)  # noqa: S102 - the user's own notebook
     except ChangeRefused:
         if book.observing:
-            raise notebook.mistake("a step makes a change outside its apply method", cell) from None
+            raise notebook.usage_error("a step makes a change outside its apply method", cell) from None
         return "the cell runs commands or writes outside a step"
     except SwarmbookError:
         if not pending:
@@ -104,7 +104,7 @@ def _plan_cell(notebook: OwnNotebook, cell: Cell, namespace: dict[str, Any], boo
             return "the cell depends on results that a plan does not have"
         lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == file]
         what = mask(f"{type(error).__name__}: {error}")
-        raise notebook.mistake(what, cell, lines[-1] if lines else 0, "correct the cell") from error
+        raise notebook.usage_error(what, cell, lines[-1] if lines else 0, "correct the cell") from error
     finally:
         book.observing = False
     return ""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.secrets import mask, mask_data
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.results import Counts, RecordedChange
@@ -68,7 +68,7 @@ class StepResult:
             return "Read-only step; nothing was changed." if self.looked else "Nothing to change."
         hosts = hosts_by_change(self.changes)
         return (
-            f"{many(len(self.changes), 'change')}: "
+            f"{format_count(len(self.changes), 'change')}: "
             + "; ".join(f"{what} ({', '.join(where)})" for what, where in hosts.items())
             + "."
         )

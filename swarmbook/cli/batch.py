@@ -20,7 +20,7 @@ from swarmbook.api.session import needs_approval, plan_with_progress, register_s
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
 from swarmbook.base.hints import insert_params_file
-from swarmbook.base.text import many, truncate
+from swarmbook.base.text import format_count, truncate
 from swarmbook.cli.common import example, json_option, overrides_option, say, terminal_width
 from swarmbook.cli.run import only_option, reason_option
 from swarmbook.model import states
@@ -137,8 +137,8 @@ def _load_files(
         clusters[params.cluster] = (path, params)
     if errors:
         raise ParameterError(
-            f"{many(len(errors), 'parameter file')} cannot be used; nothing was changed",
-            wanted=f"{many(len(files), 'file')} without errors",
+            f"{format_count(len(errors), 'parameter file')} cannot be used; nothing was changed",
+            wanted=f"{format_count(len(files), 'file')} without errors",
             seen="\n".join(errors),
             next="correct the errors above and run again",
         )
@@ -152,7 +152,7 @@ def _plan_needing_approval(params: Params, only: tuple[str, ...] | None) -> dict
         return {}
     register_secrets(params)
     plan = plan_with_progress(params, numbers, Cluster(params.cluster))
-    return {params.cluster: plan} if plan.words() else {}
+    return {params.cluster: plan} if plan.changes_by_word() else {}
 
 
 def _collect_approvals(

@@ -13,7 +13,7 @@ from click.shell_completion import get_completion_class
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.gitignore import ignore_keys
-from swarmbook.base.text import many, shell_quoted
+from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.cli.common import example, json_option, say
 from swarmbook.model.rundir import home
 
@@ -76,7 +76,7 @@ def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: P
         say(json.dumps({"folder": str(folder), "written": written}))
     else:
         say(
-            f"{folder}: {many(len(written), 'file')} written"
+            f"{folder}: {format_count(len(written), 'file')} written"
             if written
             else f"{folder}: all files already exist; to upgrade them, run: swarmbook init {shell_quoted(folder)} --upgrade"
         )
@@ -102,7 +102,10 @@ def _print_differences(folder: Path, as_json: bool) -> int:
     elif changed:
         say(
             "\n".join(
-                [*map(str, changed), f"{many(len(changed), 'file')} {'differs' if len(changed) == 1 else 'differ'}"]
+                [
+                    *map(str, changed),
+                    f"{format_count(len(changed), 'file')} {'differs' if len(changed) == 1 else 'differ'}",
+                ]
             )
         )
     else:
@@ -123,7 +126,9 @@ def _upgrade(folder: Path, as_json: bool) -> None:
         return
     for each in kept:
         say(str(each))
-    say(f"{folder}: {many(len(written), 'file')} written, {many(len(removed), 'obsolete file')} removed")
+    say(
+        f"{folder}: {format_count(len(written), 'file')} written, {format_count(len(removed), 'obsolete file')} removed"
+    )
     if backup:
         say(f"the previous files are saved in {backup}")
     if kept:

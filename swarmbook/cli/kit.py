@@ -33,7 +33,7 @@ from swarmbook.cli.shipped import copy_to
 from swarmbook.components.backup.repository import contents_of, repository_address
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import coverage_of
-from swarmbook.model.registry import Kind, numbers_of
+from swarmbook.model.registry import Kind, phase_numbers
 from swarmbook.params import Params, params_from_record
 from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
@@ -131,7 +131,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
             next="repeat the command with -p backup_repository=ADDRESS",
         )
     latest = next((each.latest for each in coverage_of(backups[-1:], contents.segments, owner) if each.segments), "")
-    before_database = [number for number in numbers_of(Kind.BUILD) if number < PhaseId.GALERA]
+    before_database = [number for number in phase_numbers(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         exit_with(built)
     values = {"restore_cluster": original, "restore_to": params.restore_to or latest, "recovery_began": began}
@@ -140,7 +140,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     exit_with(Session(params, restore, "restore-kit", **options).run())
 
 
-def _unpack(kit: kits.Kit, given: Sequence[str]) -> str:
+def _unpack(kit: kits.RecoveryKit, given: Sequence[str]) -> str:
     """Write a kit into the project, and return the path of its parameter file."""
     cluster = Cluster(params_from_record({"cluster": kit.parameters["cluster"]}, "the recovery kit").cluster)
     file = cluster.root / "params" / f"{cluster.name}.yaml"

@@ -10,7 +10,7 @@ from importlib.resources import files
 import click
 
 from swarmbook.base.errors import OutOfOrder
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
 from swarmbook.params import Params
 
@@ -90,7 +90,11 @@ def _set_silence(params: Params, minutes: int, as_json: bool) -> None:
         )
     if failed:
         say(f"not stored on {', '.join(failed)}; an earlier silence there applies until it expires", err=True)
-    text = f"Notifications are silenced for {many(minutes, 'minute')}." if minutes else "Notifications are sent again."
+    text = (
+        f"Notifications are silenced for {format_count(minutes, 'minute')}."
+        if minutes
+        else "Notifications are sent again."
+    )
     say(json.dumps({"minutes": minutes, "failed": failed}) if as_json else text)
 
 

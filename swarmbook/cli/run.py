@@ -226,12 +226,12 @@ def plan(
 
 def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
     """Sign the plan file if a signing key is available."""
-    from swarmbook.record.signing import CannotSign, Signing
+    from swarmbook.record.signing import CannotSign, SigningKey
     from swarmbook.record.trust import SIGNATURE_SUFFIX, sign_plan
 
     # Remove the signature of any earlier plan that had this file name.
     file.with_name(file.name + SIGNATURE_SUFFIX).unlink(missing_ok=True)
-    signing = Signing(cluster, key)
+    signing = SigningKey(cluster, key)
     try:
         message = sign_plan(file, signing) if signing.has_key() else "unsigned: there is no signing key yet"
     except CannotSign as reason:
@@ -258,13 +258,13 @@ def approve(file: Path, signing_key: str | None, yes: bool, source: bool, as_jso
     """
     from swarmbook.record.approvals import sign_approval
     from swarmbook.record.review import describe_inputs, sources_to_review
-    from swarmbook.record.signing import CannotSign, Signing
+    from swarmbook.record.signing import CannotSign, SigningKey
 
     made = read_plan(file)
-    signing = Signing(Cluster(made.cluster), signing_key)
+    signing = SigningKey(Cluster(made.cluster), signing_key)
     key = ""
     with contextlib.suppress(CannotSign):  # sign_approval reports this error later
-        key = signing.fingerprint() if signing.personal else ""
+        key = signing.fingerprint() if signing.is_personal else ""
     code = sources_to_review(made, home(), key, whole=source)
     say("\n\n".join([*code, describe_inputs(made), plan_text(made, terminal_width())]), err=as_json)
     if not yes and not (sys.stdin.isatty() and click.confirm("Approve this plan?", err=as_json)):

@@ -13,7 +13,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.cli.common import example, read_params, require_machines, say
 from swarmbook.model.rundir import home
-from swarmbook.render.schedule import COMMANDS, INTERVAL_MINUTES, Schedule, cron_line, units
+from swarmbook.render.schedule import COMMANDS, INTERVAL_MINUTES, Schedule, cron_line, systemd_units
 from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
 #: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
@@ -96,7 +96,7 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
     if cron:
         say(cron_line(job))
         return
-    unit_files = units(job)
+    unit_files = systemd_units(job)
     if out is None:
         say("\n".join(f"# {name}\n{text}" for name, text in unit_files.items()), nl=False)
         return

@@ -134,9 +134,9 @@ def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
 
 def _serve_simulator(port: int) -> None:
     from swarmbook.providers.softlayer.simulator.auth import slcli_config_file
-    from swarmbook.providers.softlayer.simulator.service import rehearse
+    from swarmbook.providers.softlayer.simulator.service import create_simulator
 
-    service = rehearse(home(), str(Params().lab_base_image), port)
+    service = create_simulator(home(), str(Params().lab_base_image), port)
     service.cloud.on_call = lambda call: say(f"{call.name}{f' {call.id}' if call.id is not None else ''}", err=True)
     with service, slcli_config_file(home(), service.xmlrpc, service.key) as file:
         say(f"# REHEARSAL: only you can read the settings; for example:\nslcli -C {file} vs list")

@@ -90,8 +90,8 @@ def _progress() -> Iterator[Callable[[Counters], None]]:
 
 def progress_line(counters: Counters) -> str:
     """Describe the workload's progress in one line."""
-    from swarmbook.base.sanitize import plain
-    from swarmbook.render.load import milliseconds
+    from swarmbook.base.sanitize import sanitize_text
+    from swarmbook.render.load import format_latency
     from swarmbook.workload.figures import percentile, writer_changes
 
     since = max(0.0, counters.seconds - _WINDOW_S)
@@ -103,8 +103,8 @@ def progress_line(counters: Counters) -> str:
         f"{counters.seconds:.0f} s",
         f"{len(counters.commits)} commits",
         f"{rate:.0f} per second",
-        f"p95 latency {milliseconds(percentile(recent, 95))}" if recent else "",
+        f"p95 latency {format_latency(percentile(recent, 95))}" if recent else "",
         f"writer {writer}",
         f"no commit for {idle_s:.1f} s" if idle_s > 0.5 else "",
     ]
-    return plain(" · ".join(part for part in parts if part))
+    return sanitize_text(" · ".join(part for part in parts if part))

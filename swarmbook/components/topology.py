@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import many, truncate
+from swarmbook.base.markup import Markup, join_markup, tag
+from swarmbook.base.text import format_count, truncate
 from swarmbook.model import states
 from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Record
@@ -47,7 +47,7 @@ def topology(record: Record) -> Markup:
     reached = {step.number for step in record.steps if step.status == states.COMPLETED}
     if {phase.number for phase in PHASES.values() if phase.component} <= reached:
         return frame
-    return joined((frame, muted("Drawn from the parameters. This run did not build or check every component.")))
+    return join_markup((frame, muted("Drawn from the parameters. This run did not build or check every component.")))
 
 
 def _card(node: str, address: str, roles: list[str], checks: int, bad: int, place: str, on_overlay: bool) -> Markup:
@@ -61,9 +61,9 @@ def _card(node: str, address: str, roles: list[str], checks: int, bad: int, plac
         y = 36 + 30 * row
         drawn.append(tag("rect", class_="role", x=16, y=y, width=178, height=25, rx=4))
         drawn.append(tag("text", truncate(role, 24), x=26, y=y + 17))
-    sign, result, kind = ("", "not checked", "s") if not checks else ("✔ ", f"{many(checks, 'check')} ok", "tg")
+    sign, result, kind = ("", "not checked", "s") if not checks else ("✔ ", f"{format_count(checks, 'check')} ok", "tg")
     if bad:
-        sign, result, kind = "✘ ", f"{bad} of {many(checks, 'check')} failed", "tb"
+        sign, result, kind = "✘ ", f"{bad} of {format_count(checks, 'check')} failed", "tb"
     drawn.append(tag("text", f"{sign}{result}", class_=kind, x=18, y=bus - 25))
     if on_overlay:
         drawn.append(tag("line", class_="drop", x1=105, y1=bus - 16, x2=105, y2=bus))

@@ -17,7 +17,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.files import write_atomic
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
@@ -122,7 +122,7 @@ def _split_sections(output: str, mark: str) -> list[Section]:
     """Mask the script's output, and split it into sections."""
     sections = []
     # Redact before truncating, so that no secret is cut in half and missed.
-    for part in mask(plain(output)).split(f"{mark} ")[1 : _MAX_SECTIONS + 1]:
+    for part in mask(sanitize_text(output)).split(f"{mark} ")[1 : _MAX_SECTIONS + 1]:
         head, _, text = part.partition("\n")
         name, _, command = head.partition("\t")
         command = command[:_MAX_LINE_LENGTH].replace("\t", "\n  ").strip()
@@ -191,7 +191,9 @@ def _machine_states(book: Book) -> dict[str, str]:
         try:
             states.update(provider_for(book).states())
         except Exception as error:  # catch every error, because logs are collected when something is already broken
-            states[""] = f"the query failed: {(mask(plain(str(error))) or type(error).__name__).splitlines()[0]}"
+            states[""] = (
+                f"the query failed: {(mask(sanitize_text(str(error))) or type(error).__name__).splitlines()[0]}"
+            )
 
     # Use a daemon thread with a timeout, because the provider itself may be hanging.
     thread = threading.Thread(target=ask, daemon=True)
@@ -271,7 +273,7 @@ def collect(
         unresponsive = sections[0].source == "node"
         if problem and not unresponsive:
             sections = [Section("node: incomplete response", "", problem), *sections]
-        page = mask(plain(_render_log_file(name, sections, when)))
+        page = mask(sanitize_text(_render_log_file(name, sections, when)))
         write_atomic(folder / f"{name}.txt", page, mode=0o600)
         answers[name] = (sections, problem)
         nodes.append(
@@ -304,4 +306,4 @@ def _node_result(
         return [], mask(
             f"{type(error).__name__}: {error.what}" + (f" ({error.seen.splitlines()[0]})" if error.seen else "")
         )
-    return [], mask(plain(f"{type(error).__name__}: {error}"))
+    return [], mask(sanitize_text(f"{type(error).__name__}: {error}"))

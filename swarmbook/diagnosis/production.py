@@ -9,7 +9,7 @@ from functools import cached_property
 
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.components.backup.repository import contents_of, owner_of
 from swarmbook.components.backup.restic import Contents
@@ -143,7 +143,7 @@ def _check_servers(facts: Facts, what: str, fails: Callable[[Server], bool]) -> 
 
 
 def _check_at_least_three(names: Sequence[str], noun: str) -> Result:
-    return len(names) >= 3, many(len(names), noun)
+    return len(names) >= 3, format_count(len(names), noun)
 
 
 def _check_deployed(facts: Facts, stack: str, enabled: bool) -> Result:

@@ -23,7 +23,7 @@ from swarmbook.docker.local import local_engine_environment
 from swarmbook.docker.types import Info, JoinTokens, Service, SwarmNode, Task, labels, object_names
 from swarmbook.model.node import Endpoint
 from swarmbook.net.http import limit_responses
-from swarmbook.net.tls import NamedAdapter, NamedContext
+from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.ssh.probe import number, understood
 from swarmbook.state.pki import Leaf
 
@@ -134,7 +134,7 @@ class Engine:
         """Return an image's ID, ``sha256:...``. A missing image raises ``not-found``."""
         return str(self._inspect_image(tag)["Id"])
 
-    def image_content(self, tag: str) -> str:
+    def image_layers_hash(self, tag: str) -> str:
         """Return the SHA-256 of an image's layer list, in hex; empty if the image is missing.
 
         Unlike the image ID, this hash does not depend on the engine's image store.
@@ -263,10 +263,10 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
     try:
         # Without a TLS configuration, docker-py accepts any certificate.
         tls = docker.tls.TLSConfig(ca_cert=str(ca_file), verify=True)
-        context = NamedContext.of(name, ca_file.read_bytes(), operator)
+        context = FixedHostnameContext.of(name, ca_file.read_bytes(), operator)
         # This API version is a placeholder, which _negotiate_api_version replaces below.
         client = docker.DockerClient(base_url=f"tcp://{endpoint}", tls=tls, timeout=timeout_s, version="1.44")
-        client.api.mount("https://", NamedAdapter(context))
+        client.api.mount("https://", FixedHostnameAdapter(context))
         client.api.trust_env = False  # otherwise REQUESTS_CA_BUNDLE would replace the cluster's CA
         limit_responses(client.api)
         _record_calls(client, name)

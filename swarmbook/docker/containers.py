@@ -9,7 +9,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.wait import wait_for
 from swarmbook.docker.api import Engine
 from swarmbook.docker.types import labels as read_labels
@@ -323,7 +323,7 @@ def _parse_container(entry: Mapping[str, Any]) -> Container:
         state=ContainerState.read(str(entry["State"]["Status"])),
         labels=read_labels(entry["Config"].get("Labels")),
         addresses={
-            plain(name): address(endpoint["IPAddress"]) if endpoint.get("IPAddress") else ""
+            sanitize_text(name): address(endpoint["IPAddress"]) if endpoint.get("IPAddress") else ""
             for name, endpoint in (settings.get("Networks") or {}).items()
         },
         ports={

@@ -19,7 +19,7 @@ from typing import Any
 from swarmbook.base.errors import WorldError
 from swarmbook.base.files import is_private, runtime_folder
 from swarmbook.base.text import shell_quoted
-from swarmbook.net.server import QuietServer, serving
+from swarmbook.net.server import QuietServer, serve_in_thread
 from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host
 
@@ -79,7 +79,7 @@ def serve(path: Path, host: Host) -> Iterator[None]:
     finally:
         os.umask(old_umask)
     try:
-        with serving(server):
+        with serve_in_thread(server):
             yield
     finally:
         path.unlink(missing_ok=True)

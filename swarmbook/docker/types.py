@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.ssh.probe import address, container_id, line, name, node_id, number, word
 
@@ -23,7 +23,7 @@ def labels(data: Mapping[str, Any] | None) -> dict[str, str]:
     Raises:
         ValueError: There are too many labels, or one is too long.
     """
-    parsed = {plain(str(key)): plain(str(value)) for key, value in (data or {}).items()}
+    parsed = {sanitize_text(str(key)): sanitize_text(str(value)) for key, value in (data or {}).items()}
     if len(parsed) > _MAX_LABELS or any(len(text) > _MAX_LABEL_LENGTH for pair in parsed.items() for text in pair):
         raise ValueError(f"too many labels ({len(parsed)}), or a label longer than {_MAX_LABEL_LENGTH} characters")
     return parsed

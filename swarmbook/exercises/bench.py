@@ -12,7 +12,7 @@ import pymysql
 from swarmbook import Book, sh, wait_for
 from swarmbook.agent.paths import SOCKET
 from swarmbook.base.errors import OutOfOrder, WorldError
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.translate import translate_errors
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, member_name, running_containers_probe, service_name
@@ -39,11 +39,11 @@ class Session:
         try:
             self._cursor.execute(statement)
             row = self._cursor.fetchone()
-            result = plain(str(row[-1])) if row else "OK"
+            result = sanitize_text(str(row[-1])) if row else "OK"
         except pymysql.Error as error:
             if len(error.args) != 2 or not error.args[0] or error.args[0] in _CLIENT_ERRORS:
                 raise
-            result = plain("ERROR {}: {}".format(*error.args))
+            result = sanitize_text("ERROR {}: {}".format(*error.args))
         if not quiet:
             command = sh("mariadb --execute=@{statement}", statement=statement)
             failed = int(result.startswith("ERROR"))
@@ -144,7 +144,7 @@ class ExperimentLab:
                 yield session
 
     @contextlib.contextmanager
-    def lagging(self) -> Iterator[None]:
+    def lagging_target(self) -> Iterator[None]:
         """Make ``target`` lag.
 
         A lock blocks one replicated transaction, and all later transactions queue up behind it.
@@ -155,7 +155,7 @@ class ExperimentLab:
             yield
 
     @contextlib.contextmanager
-    def isolated(self) -> Iterator[None]:
+    def isolated_target(self) -> Iterator[None]:
         """Drop the overlay network's packets to and from ``target``."""
         host, undo = self.book.fleet[self.target], sh(_DROP_VXLAN_RULES, verb="-D")
         # If this process is killed, the stream closes and the node removes the rules itself.
@@ -167,7 +167,7 @@ class ExperimentLab:
                 host.run(undo, check=False)
 
     @contextlib.contextmanager
-    def stopped(self, *, empty: bool) -> Iterator[None]:
+    def stopped_target(self, *, empty: bool) -> Iterator[None]:
         """Stop ``target``, and start it again afterwards. With ``empty``, delete its data directory."""
         book, service = self.book, service_name(self.book.params, self.target)
 

@@ -42,7 +42,7 @@ def _current_attempt(book: Book) -> Attempt:
 
 
 def _paragraph(book: Book, attempt: Attempt, text: str) -> str:
-    filled = insert_params_file(attempt.fill(text, book.params))
+    filled = insert_params_file(attempt.fill_placeholders(text, book.params))
     return textwrap.fill(filled, 100, break_long_words=False, break_on_hyphens=False)
 
 

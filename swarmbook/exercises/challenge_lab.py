@@ -10,7 +10,7 @@ from functools import partial
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, OutOfOrder, SwarmbookError, UsageError
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
@@ -20,7 +20,7 @@ from swarmbook.exercises.incidents import MEMBER_CHECK, Attempt, Steps, node_che
 from swarmbook.model.checks import Check
 from swarmbook.params import Params
 from swarmbook.phases.drill.lab import machines_of
-from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.state.pki import KeyUsage, Purpose
@@ -88,14 +88,14 @@ class Lab:
 
     def try_script(self, host: str, script: str, *arguments: str) -> tuple[bool, str]:
         """Run a script with placeholders on a node. Return whether it succeeded, and its output."""
-        filled = self.attempt.fill(script, self._params, host)
+        filled = self.attempt.fill_placeholders(script, self._params, host)
         try:
             result = self._machines.run(
                 host, ["timeout", str(self._params.wait_timeout), "sh", "-ec", filled, "sh", *arguments]
             )
         except SwarmbookError as error:  # the machine is stopped
             return False, error.what
-        return result.ok, plain(result.output)
+        return result.ok, sanitize_text(result.output)
 
     def run(self, host: str, script: str) -> str:
         """Run a script with placeholders on a node, and return its output.
@@ -183,7 +183,7 @@ class Lab:
             "docker exec -i -w /run/galera/tls $(@!{running} -q) tee server_cert.pem server_key.pem >/dev/null",
             running=docker_ps_command(service_name(self._params, node)),
         )
-        book.fleet[node].run(script, quiet=True, flow=Flow(sent=[leaf.certificate + leaf.key]))
+        book.fleet[node].run(script, quiet=True, flow=CommandStreams(sent=[leaf.certificate + leaf.key]))
 
     def node_checks(self) -> list[Check]:
         """Check each member's state, disk and network."""

@@ -18,7 +18,7 @@ from swarmbook.components.galera.probe import member_probe
 from swarmbook.exercises.bench import DATABASE, ExperimentLab, Session, experiment_lab
 from swarmbook.exercises.preconditions import require_lab
 from swarmbook.model.checks import CheckTable, Table, equal
-from swarmbook.render.curves import Curve, curves
+from swarmbook.render.curves import Curve, draw_curves
 
 __all__ = ["Outcome", "compare", "conflict", "flow_control", "fresh_read", "quorum", "stale_read", "state_transfer"]
 
@@ -104,7 +104,7 @@ def compare(book: Book, prediction: str, outcome: Outcome) -> None:
 
 def _plot(series: Mapping[str, Points], title: str) -> None:
     drawn = [Curve(name, points) for name, points in series.items()]
-    show_picture(curves(drawn, title, elapsed=True), f"plot: {title}")
+    show_picture(draw_curves(drawn, title, elapsed=True), f"plot: {title}")
 
 
 def _run_statements(*steps: tuple[str, Session, str]) -> Table:
@@ -146,7 +146,7 @@ def _read_after_write(lab: ExperimentLab, setting: str) -> tuple[str, Table]:
             return b.run(_SELECT_BALANCE), time.monotonic() - began
 
         rows = _run_statements(("B", b, setting)).rows if setting else []
-        with lab.lagging():
+        with lab.lagging_target():
             rows += _run_statements(("A", a, _WITHDRAW(10)), ("A", a, _SELECT_BALANCE)).rows
             reading = pool.submit(read)
             futures.wait([reading], timeout=_STAGE_S)
@@ -208,7 +208,7 @@ def quorum(lab: ExperimentLab) -> tuple[str, Table]:
 
     unsplit = f"primary {count}"
     reach(unsplit, unsplit)
-    with lab.isolated():
+    with lab.isolated_target():
         lab.wait("the cluster has split", lambda: reach(f"primary {count - 1}", "non-primary 1"))
         with lab.session(lab.writer) as a, lab.session(lab.target) as b:
             table = _run_statements(
@@ -228,7 +228,7 @@ def quorum(lab: ExperimentLab) -> tuple[str, Table]:
 
 def _rejoin(lab: ExperimentLab, *, empty: bool) -> tuple[str, Points]:
     """Restart a member that has missed 1,000 rows. Return the transfer method and the MiB received over time."""
-    with lab.stopped(empty=empty):
+    with lab.stopped_target(empty=empty):
         _add_rows(lab, 1000)
     began, received = time.monotonic(), [(0.0, 0.0)]
 
@@ -307,7 +307,7 @@ def flow_control(lab: ExperimentLab) -> tuple[str, Table]:
         try:
             stage("all members apply")
             earlier = b.status_counter("wsrep_flow_control_sent")
-            with lab.lagging():
+            with lab.lagging_target():
                 lab.wait("the receive queue is full", throttled)
                 stage(f"{lab.target} does not apply")
                 paused = b.status_counter("wsrep_flow_control_sent") > earlier

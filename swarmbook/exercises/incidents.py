@@ -183,7 +183,7 @@ class Attempt:
         named = {"manager": params.managers()[:1], "all": sorted(self.nodes), "local": ["local"]}
         return named.get(at) or [self.nodes[("node", "other", "third").index(at)]]
 
-    def fill(self, text: str, params: Params, host: str = "") -> str:
+    def fill_placeholders(self, text: str, params: Params, host: str = "") -> str:
         """Replace the placeholders in a text, or in a script for a host."""
         words = {
             **dict(zip(("node", "other", "third"), self.nodes)),
@@ -202,7 +202,9 @@ class Attempt:
     def commands(self, steps: Steps, params: Params) -> list[tuple[str, str]]:
         """Return the host and the script of each ``run`` step."""
         return [
-            (host, self.fill(step["run"], params, host)) for step in steps for host in self.hosts(step["at"], params)
+            (host, self.fill_placeholders(step["run"], params, host))
+            for step in steps
+            for host in self.hosts(step["at"], params)
         ]
 
 

@@ -102,7 +102,7 @@ def _context(name: str) -> dict[str, bytes]:
 def has_verified_image(engine: Engine, tag: str) -> bool:
     """Tell whether an engine has an image whose content matches the hash in its tag."""
     _, dash, content = tag.rpartition(":")[2].partition("-")
-    return bool(dash) and engine.image_content(tag)[:_DIGITS] == content
+    return bool(dash) and engine.image_layers_hash(tag)[:_DIGITS] == content
 
 
 def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
@@ -183,7 +183,7 @@ def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -
         )
         # Store the package list in a label, which is transferred with the image and adds no layer.
         _label(engine, temporary_tag, {PACKAGES: read_contents(engine, temporary_tag)}, show, recipe.architecture)
-    tag = f"{recipe.tag}-{engine.image_content(temporary_tag)[:_DIGITS]}"
+    tag = f"{recipe.tag}-{engine.image_layers_hash(temporary_tag)[:_DIGITS]}"
     tag_image(engine, temporary_tag, tag)
     untag_image(engine, temporary_tag)
     return tag

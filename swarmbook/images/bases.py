@@ -70,7 +70,7 @@ def find_base(engine: Engine, image: str, *, fresh: bool = False, architecture: 
             untag_image(engine, image)
         elif fresh or not engine.has_image(latest):
             _bootstrap(engine, suite, latest, architecture)
-        tag = f"{latest}-{engine.image_content(latest)[:12]}"
+        tag = f"{latest}-{engine.image_layers_hash(latest)[:12]}"
         tag_image(engine, latest, tag)
         return Base(tag, pulled)
 

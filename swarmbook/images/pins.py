@@ -53,7 +53,7 @@ def _read_pins(folder: Path) -> dict[str, str]:
         ) from None
 
 
-def pinned(folder: Path, recipe: Recipe) -> str:
+def pinned_tag(folder: Path, recipe: Recipe) -> str:
     """Return the cluster's pinned tag if its image was built from this recipe; otherwise the recipe's tag prefix."""
     tag = _read_pins(folder).get(recipe.name, "")
     return tag if recipe.matches_tag(tag) else recipe.tag

@@ -13,7 +13,7 @@ import yaml
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import BadInput, join_truncated, read_input
-from swarmbook.base.text import many, shell_quoted
+from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.base.translate import describe_error
 from swarmbook.inventory.ansible import read_ini, read_yaml
 from swarmbook.inventory.host import MAX_NODES, HostSelection, InventoryHost, Problem, require_count_within_limit
@@ -72,7 +72,7 @@ def read_hosts(
     values = _to_parameters(selected, problems, by_name=format == "ssh")
     if problems:
         raise UsageError(
-            f"{many(len(set(problems)), 'problem')} in the host list; nothing was written",
+            f"{format_count(len(set(problems)), 'problem')} in the host list; nothing was written",
             where=str(path),
             seen=join_truncated(sorted(set(problems))),
             next="correct the file and run the command again" + ("" if only else ", or select hosts with --only NAME"),

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed
 from swarmbook.base.markup import Markup, tag
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import format_hosts, many, natural_sort_key
+from swarmbook.base.text import format_count, format_hosts, natural_sort_key
 from swarmbook.model.released_checks import title_of
 
 if TYPE_CHECKING:
@@ -120,7 +120,7 @@ class Table:
 
     def __init__(self, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
         self.columns = list(columns)
-        self.rows = [[mask(plain(str(cell))) for cell in row] for row in rows]
+        self.rows = [[mask(sanitize_text(str(cell))) for cell in row] for row in rows]
 
     @property
     def frame(self) -> pandas.DataFrame:
@@ -214,7 +214,7 @@ class CheckTable(Table):
         """
         rows = []
         for hosts, check in alike(self.checks):
-            words = [mask(plain(text)) for text in (hosts, *check.displayed())]
+            words = [mask(sanitize_text(text)) for text in (hosts, *check.displayed())]
             verdict = "✔ ok" if check.ok else "✘ FAILED"
             rows.append(([verdict, *words], _LEFT_ALIGNED if check.ok else FAILED_STYLE))
         return _html(["result", "hosts", "check", "expected", "actual"], rows)
@@ -226,7 +226,7 @@ class CheckTable(Table):
 
     def to_json(self) -> list[dict[str, Any]]:
         return [
-            {k: mask(plain(v)) if isinstance(v, str) else v for k, v in check.to_json().items()}
+            {k: mask(sanitize_text(v)) if isinstance(v, str) else v for k, v in check.to_json().items()}
             for check in self.checks
         ]
 
@@ -242,7 +242,7 @@ class CheckTable(Table):
         if self.failed:
             seen = "\n".join("{}: {}: expected {}, actual {}".format(c.host, *c.displayed()) for c in self.failed[:20])
             count = (
-                f"{len(self.failed)} of {many(len(self.checks), 'check')} failed"
+                f"{len(self.failed)} of {format_count(len(self.checks), 'check')} failed"
                 if len(self.checks) > 1
                 else "the check failed"
             )

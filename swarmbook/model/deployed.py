@@ -12,13 +12,13 @@ from urllib.parse import quote
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 
-__all__ = ["Kind", "Material", "parse_deployed_software"]
+__all__ = ["Material", "MaterialKind", "parse_deployed_software"]
 
 _NAME_OR_VERSION = re.compile(r"[0-9A-Za-z][0-9A-Za-z._:+~^/@-]{0,127}")
 _DIGEST = re.compile(r"sha256:([0-9a-f]{64})")
 
 
-class Kind(str, Enum):
+class MaterialKind(str, Enum):
     """The kind of deployed software. Each value is the type that is used in a package URL."""
 
     IMAGE = "docker"
@@ -41,12 +41,12 @@ class Material:
         origin: The ID of the distribution that a package belongs to.
 
     Example:
-        >>> Material("sw1", Kind.SERVER, "consul", "1.20.6").uri
+        >>> Material("sw1", MaterialKind.SERVER, "consul", "1.20.6").uri
         'pkg:generic/consul@1.20.6'
     """
 
     host: str
-    kind: Kind
+    kind: MaterialKind
     name: str
     version: str = ""
     digest: str = ""
@@ -71,11 +71,11 @@ class Material:
             KeyError, ValueError: The data is invalid.
         """
         words = (str(data.get(key) or "") for key in ("name", "version", "digest", "origin"))
-        return cls(str(data["host"]), Kind(data["kind"]), *words)
+        return cls(str(data["host"]), MaterialKind(data["kind"]), *words)
 
 
 def parse_deployed_software(
-    host: str, kind: Kind, name: str, version: str, *, id: str = "", origin: str = ""
+    host: str, kind: MaterialKind, name: str, version: str, *, id: str = "", origin: str = ""
 ) -> Material:
     """Validate the values that a host reported, and build a :class:`Material`. ``id`` has the form ``sha256:...``."""
     digest = _DIGEST.fullmatch(id)

@@ -73,7 +73,7 @@ class OriginalEngineState(_StrEnum):
     RUNNING = "running"
 
     @property
-    def ours(self) -> bool:
+    def is_absent_or_empty(self) -> bool:
         """Whether the engine was absent or empty, which means that swarmbook created everything that it now holds."""
         return self in (OriginalEngineState.ABSENT, OriginalEngineState.STOPPED)
 

@@ -45,7 +45,7 @@ _SYNC_INTERVAL_S = 1.0
 _MAX_TEXT_LENGTH = 4000  # longer strings keep only their beginning and end
 
 
-def canonical(data: Mapping[str, Any]) -> bytes:
+def encode_event(data: Mapping[str, Any]) -> bytes:
     """Encode an event in the canonical form of a ledger line."""
     return json.dumps(data, sort_keys=True, separators=(",", ":"), default=str).encode()
 
@@ -124,7 +124,7 @@ class Ledger:
             data = bytearray(b"\n" if torn and os.pread(file, 1, size - 1) != b"\n" else b"")
             for event, fields in events:
                 now = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-                line = canonical({**fields, "seq": number, "time": now, "event": event, "prev": previous_hash})
+                line = encode_event({**fields, "seq": number, "time": now, "event": event, "prev": previous_hash})
                 data += line + b"\n"
                 number, previous_hash = number + 1, _hash(line)
             self._cached_end = (-1, 0, INITIAL_HASH)
@@ -214,7 +214,7 @@ class Chain:
         if head == self.head:
             return self
         for number, event in enumerate(self.events, 1):
-            if head == _hash(canonical(event)):
+            if head == _hash(encode_event(event)):
                 return Chain(self.events[:number], number, head)
         return None
 
@@ -335,7 +335,7 @@ def _parse_event(raw: bytes, line: int, number: int, previous_hash: str) -> dict
         event = json.loads(raw)
         valid = (
             isinstance(event, dict)
-            and canonical(event) == raw
+            and encode_event(event) == raw
             and event["event"] in EVENTS
             and isinstance(event["time"], str)
         )

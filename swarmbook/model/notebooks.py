@@ -141,7 +141,7 @@ class DeclaredParameter:
         return self.type_name == "Secret"
 
 
-class OwnNotebook:
+class UserNotebook:
     """A user's notebook: a *runbook*, which calls ``open_book``, or a *plain* papermill notebook, which does not.
 
     Args:
@@ -163,7 +163,7 @@ class OwnNotebook:
         for cell in self.cells:
             for statement in self._statements(cell):
                 if (imported := self._follow_imports(statement)) and not opened:
-                    raise self.mistake(
+                    raise self.usage_error(
                         f"{imported} is imported before open_book, which adds the notebook's folder to the import path",
                         cell,
                         statement.lineno,
@@ -175,7 +175,9 @@ class OwnNotebook:
         self.is_plain = not self.mentions(r"open_book\(")
         self.parameters = dict(self._plain_parameters() if self.is_plain else self._runbook_parameters())
 
-    def mistake(self, what: str, cell: Cell | None = None, line: int | None = 0, next: str = _GUIDE_HINT) -> UsageError:
+    def usage_error(
+        self, what: str, cell: Cell | None = None, line: int | None = 0, next: str = _GUIDE_HINT
+    ) -> UsageError:
         """Build the error for a mistake in this notebook."""
         place = (os.path.relpath(self.path), cell and f"cell {cell.number}", line and f"line {line}")
         return UsageError(what, where=", ".join(map(str, filter(None, place))), next=next, code=Code.NOTEBOOK_INVALID)
@@ -222,7 +224,7 @@ class OwnNotebook:
         """Return the number, source and tags of each code cell, and the kernel specification."""
         if self.path.stat().st_size > MAX_BYTES:
             what = f"the file is larger than {MAX_BYTES >> 20} MiB"
-            raise self.mistake(what, next="check the path, or clear the notebook's outputs")
+            raise self.usage_error(what, next="check the path, or clear the notebook's outputs")
         try:
             data = json.loads(read_when_saved(self.path))
             return [
@@ -231,7 +233,7 @@ class OwnNotebook:
                 if cell["cell_type"] == "code"
             ], dict(data.get("metadata", {}).get("kernelspec", {}))
         except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
-            raise self.mistake(f"the file cannot be read as a notebook: {error!s:.200}") from None
+            raise self.usage_error(f"the file cannot be read as a notebook: {error!s:.200}") from None
 
     def _parse_cell(self, number: int, source: str, tags: tuple[str, ...]) -> Cell:
         unparsed = Cell(number, source, tags, None)
@@ -241,7 +243,7 @@ class OwnNotebook:
             # A plain notebook's kernel may accept code that is not Python, as IPython accepts `pip list`.
             if self.is_plain:
                 return unparsed
-            raise self.mistake(f"syntax error: {error.msg}", unparsed, error.lineno, "correct the cell") from None
+            raise self.usage_error(f"syntax error: {error.msg}", unparsed, error.lineno, "correct the cell") from None
 
     @staticmethod
     def _statements(cell: Cell) -> list[ast.stmt]:
@@ -263,13 +265,13 @@ class OwnNotebook:
     def _runbook_parameters(self) -> Iterator[tuple[str, DeclaredParameter]]:
         for cell in (cell for cell in self.cells if "parameters" in cell.tags):
             if cell.tree is None:
-                raise self.mistake("the parameters cell must be plain Python", cell)
+                raise self.usage_error("the parameters cell must be plain Python", cell)
             for statement in cell.tree.body:
                 if not isinstance(statement, (ast.Import, ast.ImportFrom)):
                     try:
                         yield _parse_declaration(statement)
                     except ValueError as error:
-                        raise self.mistake(str(error), cell, statement.lineno) from None
+                        raise self.usage_error(str(error), cell, statement.lineno) from None
 
     def _follow_imports(self, tree: ast.AST) -> str:
         """Add the local modules that this code imports to ``self.modules``, recursively.
@@ -289,7 +291,7 @@ class OwnNotebook:
                         try:
                             self._follow_imports(ast.parse(path.read_bytes()))
                         except SyntaxError as error:
-                            raise self.mistake(
+                            raise self.usage_error(
                                 f"syntax error in {path.name}, line {error.lineno}: {error.msg}"
                             ) from None
         return found

@@ -77,7 +77,7 @@ class PlannedStep:
         """
         return {*self.assumed, "cluster"} if self.assumed else set()
 
-    def differs(self, changes: Iterable[Change]) -> Mismatch:
+    def compare(self, changes: Iterable[Change]) -> Mismatch:
         """Compare the changes that are about to be made with the planned ones.
 
         On hosts that were observed during planning, the changes must match exactly. On :attr:`unpredictable_hosts`,
@@ -179,7 +179,7 @@ class Plan:
             self.notebooks, key=lambda number: (not phase_of(number).runs_first, number)
         )
 
-    def words(self) -> dict[Word, list[Change]]:
+    def changes_by_word(self) -> dict[Word, list[Change]]:
         """Return the changes that need approval, by confirmation word."""
         found: dict[Word, list[Change]] = {}
         for _, change in self.changes:
@@ -243,7 +243,7 @@ class Plan:
             if self.partial:
                 return Mismatch()
             planned = PlannedStep(phase, step)
-        found = planned.differs(changes)
+        found = planned.compare(changes)
         if not self.partial:
             return found
         # An approval is an upper bound, so a step may change fewer items than were approved. For example, after an

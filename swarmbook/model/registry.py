@@ -88,7 +88,7 @@ class Phase:
     runs_first: bool = False
 
     @property
-    def removes(self) -> bool:
+    def is_destructive(self) -> bool:
         """Whether the phase removes something that no later run can restore.
 
         Plans and records of such a phase must be authenticated.
@@ -131,7 +131,7 @@ def _steps() -> list[StepEntry]:
     return [CUSTOM_CELL, *(step for phase in PHASES.values() for step in phase.steps)]
 
 
-def numbers_of(*kinds: Kind) -> list[str]:
+def phase_numbers(*kinds: Kind) -> list[str]:
     """List the numbers of the phases of the given kinds, in order."""
     return [phase.number for phase in PHASES.values() if phase.kind in kinds]
 

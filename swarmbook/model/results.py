@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.codes import Code
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model import states
 from swarmbook.model.checks import Check
-from swarmbook.model.notebooks import OwnNotebook
+from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import step_title
 from swarmbook.model.transcript import Command
 
@@ -63,11 +63,11 @@ class NotebookJob:
     name: str
     already_completed: bool = False
     file: str = ""
-    own: OwnNotebook | None = None
+    own: UserNotebook | None = None
     checks_only: bool = False
 
     @classmethod
-    def of(cls, notebook: OwnNotebook, parameters: Mapping[str, Any]) -> NotebookJob:
+    def of(cls, notebook: UserNotebook, parameters: Mapping[str, Any]) -> NotebookJob:
         """Return the job for a user's notebook."""
         stem = notebook.path.stem
         number, _, name = stem.partition("_") if notebook.reference.isdigit() else (stem, "", "")
@@ -193,7 +193,7 @@ def count_changes(steps: Iterable[StepRecord], noun: bool = True) -> str:
     """Describe the number of changes for display. If a step has unknown effects, the text never claims zero changes."""
     steps = list(steps)
     count = sum(step.changes for step in steps)
-    known = many(count, "change") if noun else f"{count:,}"
+    known = format_count(count, "change") if noun else f"{count:,}"
     if not any(step.unknown_effects for step in steps):
         return known
     return (f"{known} + " if count else "") + ("unknown effects" if noun else "unknown")
@@ -295,7 +295,9 @@ class RunResult:
     def line(self, cluster: str) -> str:
         """Summarize the run in one line."""
         steps = list(self.steps)
-        text = f"{many(sum(step.checks for step in steps), 'check')}, {sum(step.failed for step in steps)} failed"
+        text = (
+            f"{format_count(sum(step.checks for step in steps), 'check')}, {sum(step.failed for step in steps)} failed"
+        )
         if unknown_effects_flag(steps):
             text += "; cells with unknown effects ran"
         text += "".join(f"; warning: {step.warning}" for step in steps if step.warning)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 
 #: The restic tag that marks a snapshot as a backup or as its completion marker.
 BACKUP_TAG = "swarmbook-backup"
@@ -159,7 +159,7 @@ def snapshots_with_tag(rows: Any, tag: str) -> Iterator[tuple[str, datetime, Map
         if not _ID.fullmatch(name):
             raise ValueError(f"invalid snapshot ID: {name[:80]!r}")
         tags = dict(str(each)[:_MAX_TAG_LENGTH].split("=", 1) for each in row["tags"] if "=" in str(each))
-        yield name, _parse_time(str(row["time"])), {key: plain(value) for key, value in tags.items()}
+        yield name, _parse_time(str(row["time"])), {key: sanitize_text(value) for key, value in tags.items()}
 
 
 def _parse_snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Snapshot:

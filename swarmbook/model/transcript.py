@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check
@@ -46,7 +46,7 @@ class Transcript:
         self._lock = threading.Lock()
         self._ledger = Ledger.of_this_process()
 
-    def record_in(self, ledger: Ledger | None) -> None:
+    def set_ledger(self, ledger: Ledger | None) -> None:
         """Also write subsequent entries to a ledger, or stop doing so if the ledger is None.
 
         Interactive notebooks use this method, because no run has given them a ledger.
@@ -55,8 +55,8 @@ class Transcript:
 
     def record(self, host: str, text: str, exit: int, seconds: float, output: str = "") -> None:
         """Add a command to the transcript, with secrets masked."""
-        tail = mask("\n".join(plain(output).strip().splitlines()[-5:]))[-800:] if exit else ""
-        command = Command(host, mask(plain(text)), exit, round(seconds, 3), tail, time.time() - seconds)
+        tail = mask("\n".join(sanitize_text(output).strip().splitlines()[-5:]))[-800:] if exit else ""
+        command = Command(host, mask(sanitize_text(text)), exit, round(seconds, 3), tail, time.time() - seconds)
         with self._lock:
             self._commands.append(command)
             self._ended.append(time.monotonic())

@@ -20,7 +20,7 @@ class QuietServer(socketserver.ThreadingMixIn):
 
 
 @contextlib.contextmanager
-def serving(server: socketserver.BaseServer) -> Iterator[None]:
+def serve_in_thread(server: socketserver.BaseServer) -> Iterator[None]:
     """Run an already bound server in a thread, and close it on exit."""
     with server:
         threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True).start()

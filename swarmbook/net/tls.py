@@ -16,14 +16,14 @@ from requests.adapters import HTTPAdapter
 from swarmbook.state.pki import Leaf
 
 
-class NamedContext(ssl.SSLContext):
+class FixedHostnameContext(ssl.SSLContext):
     """A client context that always verifies one server name, even if a library passes the connection's address."""
 
     #: The name that the server's certificate must contain.
     expected: str
 
     @classmethod
-    def of(cls, expected: str, authority: bytes, leaf: Leaf | None = None) -> NamedContext:
+    def of(cls, expected: str, authority: bytes, leaf: Leaf | None = None) -> FixedHostnameContext:
         """Create a context.
 
         Args:
@@ -47,13 +47,13 @@ class NamedContext(ssl.SSLContext):
         return super().wrap_socket(*args, **{**kwargs, "server_hostname": self.expected})
 
 
-class NamedAdapter(HTTPAdapter):
-    """A requests adapter that verifies the name of a :class:`NamedContext`.
+class FixedHostnameAdapter(HTTPAdapter):
+    """A requests adapter that verifies the name of a :class:`FixedHostnameContext`.
 
     The session's ``verify`` must name the same CA file. Otherwise requests adds the public CAs to the context.
     """
 
-    def __init__(self, context: NamedContext) -> None:
+    def __init__(self, context: FixedHostnameContext) -> None:
         self._context = context
         super().__init__()
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model.pitr import parse_target
 from swarmbook.params.accounts import ALL_PRIVILEGES, PRIVILEGES, databases_of, parse_grant, parse_user
 from swarmbook.params.flat import Mistake
@@ -148,7 +148,7 @@ def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         yield Mistake(
             0,
             "swarm_managers",
-            f"{many(p.swarm_managers, 'manager')}, but {many(len(set(p.nodes)), 'node')}",
+            f"{format_count(p.swarm_managers, 'manager')}, but {format_count(len(set(p.nodes)), 'node')}",
             f"use {fitting}, or add nodes",
         )
     if p.certificate_renew_days >= p.certificate_days and "certificate_days" not in invalid:

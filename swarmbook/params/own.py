@@ -17,7 +17,7 @@ from pydantic import ConfigDict, TypeAdapter, ValidationError
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.inputs import compose_yaml
-from swarmbook.model.notebooks import DeclaredParameter, OwnNotebook, numbered_notebooks
+from swarmbook.model.notebooks import DeclaredParameter, UserNotebook, numbered_notebooks
 from swarmbook.model.registry import PHASES
 from swarmbook.params.flat import Mistake, yaml_value
 from swarmbook.params.kinds import SecretReference
@@ -36,21 +36,25 @@ class ExtendedParams(Params):
     model_config = ConfigDict(frozen=True, strict=True, extra="allow")
 
 
-def own_notebook(reference: str) -> OwnNotebook:
+def read_user_notebook(reference: str) -> UserNotebook:
     """Read a user's notebook, and check its parameters cell.
 
     Raises:
         UsageError: The notebook is missing or contains a mistake.
     """
-    notebook = OwnNotebook(reference)
+    notebook = UserNotebook(reference)
     for name, declared in () if notebook.is_plain else notebook.parameters.items():
         field = Params.model_fields.get(name)
         if field is not None and not isinstance(declared.default, type(field.default)):
-            raise notebook.mistake(f"{name} is a built-in parameter of a different type", next="rename the parameter")
+            raise notebook.usage_error(
+                f"{name} is a built-in parameter of a different type", next="rename the parameter"
+            )
         if field is None and storage_key(name) != name:
-            raise notebook.mistake(f"{name} is reserved, and cannot name a parameter", next="rename the parameter")
+            raise notebook.usage_error(f"{name} is reserved, and cannot name a parameter", next="rename the parameter")
         if field is None and (problem := _validation_error(declared, declared.default)):
-            raise notebook.mistake(f"the default of {name} is invalid: {problem}", next="correct the parameters cell")
+            raise notebook.usage_error(
+                f"the default of {name} is invalid: {problem}", next="correct the parameters cell"
+            )
     return notebook
 
 
@@ -74,7 +78,7 @@ def is_valid_built_in(name: str, value: object) -> bool:
     return True
 
 
-def stored_values(params: Params, notebooks: Sequence[OwnNotebook], *, defaults: bool = True) -> dict[str, Any]:
+def stored_values(params: Params, notebooks: Sequence[UserNotebook], *, defaults: bool = True) -> dict[str, Any]:
     """Return the parameters as a plan or a record stores them, with or without the built-in defaults."""
     values = params.model_dump(exclude={"confirm"})
     given = values.keys() & params.model_fields_set
@@ -87,7 +91,7 @@ def stored_values(params: Params, notebooks: Sequence[OwnNotebook], *, defaults:
     return {k: v for k, v in values.items() if (k in given if k == "cluster" else not is_default(k, v))}
 
 
-def notebook_values(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: str) -> dict[str, Any]:
+def notebook_values(notebook: UserNotebook, stored: Mapping[str, Any], cluster: str) -> dict[str, Any]:
     """Return the values to inject into a notebook. ``stored`` is the result of :func:`stored_values`."""
     values = {k: v for k, v in stored.items() if k in notebook.parameters and not is_default(k, v)}
     values |= {k.removeprefix(NOTEBOOK_KEY_PREFIX): v for k, v in stored.items() if k not in Params.model_fields}
@@ -101,7 +105,7 @@ def notebook_values(notebook: OwnNotebook, stored: Mapping[str, Any], cluster: s
     }
 
 
-def uses_parameter(notebook: OwnNotebook, name: str) -> bool:
+def uses_parameter(notebook: UserNotebook, name: str) -> bool:
     """Tell whether a plain notebook declares a parameter or mentions it in its code."""
     return name in notebook.parameters or (name not in RUN_SETTINGS and notebook.mentions(rf"\b{re.escape(name)}\b"))
 
@@ -146,7 +150,7 @@ def declared_parameters(references: Iterable[str], needed: Collection[str]) -> d
         *(each for each in references if each not in PHASES),
     ):
         try:
-            found |= own_notebook(reference).parameters
+            found |= read_user_notebook(reference).parameters
         except UsageError as error:
             broken = error
     if broken is not None and not found.keys() >= set(needed):

@@ -15,8 +15,8 @@ from swarmbook.base.errors import ParameterError
 from swarmbook.base.extensions import extension
 from swarmbook.base.inputs import BadInput, join_truncated, read_input
 from swarmbook.base.secrets import REFERENCE_PATTERN
-from swarmbook.base.text import many, shell_quoted, truncate
-from swarmbook.model.notebooks import NotebookSelection, OwnNotebook, reference, references
+from swarmbook.base.text import format_count, shell_quoted, truncate
+from swarmbook.model.notebooks import NotebookSelection, UserNotebook, reference, references
 from swarmbook.model.registry import PHASES
 from swarmbook.params.flat import RETIRED_PARAMETERS, Mistake, read_flat_yaml
 from swarmbook.params.kinds import (
@@ -31,8 +31,8 @@ from swarmbook.params.own import (
     declared_parameters,
     is_default,
     is_valid_built_in,
-    own_notebook,
     parse_papermill_value,
+    read_user_notebook,
     storage_key,
     uses_parameter,
 )
@@ -69,7 +69,7 @@ def load_params(
     """
     text = "" if path is None else _read_file(Path(path))
     names = references(notebook)
-    own = [own_notebook(name) for name in names if name not in PHASES]
+    own = [read_user_notebook(name) for name in names if name not in PHASES]
     only_own = bool(own) and len(own) == len(names)
     only_plain = only_own and all(each.is_plain for each in own)
     values, lines, mistakes = read_flat_yaml(text)
@@ -87,7 +87,9 @@ def load_params(
     values = _split_plain_notebook_values(own, values, overrides) if only_plain else values | overrides
     values = {name: _undo_yaml_coercion(name, value) for name, value in values.items()}
     if only_own:
-        params, more = _validate_own_run(values, own, () if only_plain else overrides, has_file=path is not None)
+        params, more = _validate_user_notebook_run(
+            values, own, () if only_plain else overrides, has_file=path is not None
+        )
     else:
         params, more = _validate_all(values, names, overrides)
     mistakes += [
@@ -137,7 +139,7 @@ def _undo_yaml_coercion(name: str, value: Any) -> Any:
 
 
 def _split_plain_notebook_values(
-    notebooks: Sequence[OwnNotebook], file: Mapping[str, Any], overrides: Mapping[str, Any]
+    notebooks: Sequence[UserNotebook], file: Mapping[str, Any], overrides: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Separate the values for plain notebooks from the built-in parameters.
 
@@ -157,8 +159,8 @@ def _split_plain_notebook_values(
     return values
 
 
-def _validate_own_run(
-    values: dict[str, Any], notebooks: Sequence[OwnNotebook], texts: Collection[str], *, has_file: bool
+def _validate_user_notebook_run(
+    values: dict[str, Any], notebooks: Sequence[UserNotebook], texts: Collection[str], *, has_file: bool
 ) -> tuple[Params | None, list[Mistake]]:
     """Validate the parameters of a run without built-in notebooks, which needs neither ``cluster`` nor ``nodes``."""
     if declared := declared_cluster(notebooks):
@@ -241,7 +243,7 @@ def params_from_record(
     return params
 
 
-def runbook_params(notebook: OwnNotebook, stored: Mapping[str, Any], variables: Mapping[str, Any]) -> Params:
+def runbook_params(notebook: UserNotebook, stored: Mapping[str, Any], variables: Mapping[str, Any]) -> Params:
     """Return ``book.params`` for a runbook: the run's values, overridden by the variables of its parameters cell.
 
     A notebook may reuse a built-in name with a default that is invalid for the built-in parameter, such as
@@ -289,7 +291,7 @@ def _validate_all(
     """
     names = list(notebooks)
     only_own = bool(names) and not any(name in PHASES for name in names)
-    only_plain = only_own and all(own_notebook(name).is_plain for name in names)
+    only_plain = only_own and all(read_user_notebook(name).is_plain for name in names)
     unknown = values.keys() - Params.model_fields.keys() - RETIRED_PARAMETERS.keys()
     unchecked = {
         k: v
@@ -318,7 +320,7 @@ def _raise_for_mistakes(mistakes: list[Mistake], source: str) -> None:
         return
     listing = join_truncated([f"{_location(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
     raise ParameterError(
-        f"{many(len(mistakes), 'mistake')} in the parameters; nothing was changed",
+        f"{format_count(len(mistakes), 'mistake')} in the parameters; nothing was changed",
         where=source,
         seen=listing,
         next="correct the errors listed above and run again",

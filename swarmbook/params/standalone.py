@@ -7,11 +7,11 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from swarmbook.base.errors import ParameterError
-from swarmbook.model.notebooks import OwnNotebook
+from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import PHASES
 from swarmbook.model.rundir import home
 from swarmbook.params.kinds import suggest_node_name
-from swarmbook.params.own import RUN_SETTINGS, declared_parameters, is_default, own_notebook
+from swarmbook.params.own import RUN_SETTINGS, declared_parameters, is_default, read_user_notebook
 from swarmbook.params.schema import Params
 
 
@@ -26,7 +26,7 @@ def is_standalone(params: Params, references: Iterable[str]) -> bool:
     That is the case if the cluster does not exist and the notebooks use no built-in steps.
     """
     return not is_provisioned(params.cluster) and not any(
-        name in PHASES or own_notebook(name).mentions(r"swarmbook\.(phases|exercises)") for name in references
+        name in PHASES or read_user_notebook(name).mentions(r"swarmbook\.(phases|exercises)") for name in references
     )
 
 
@@ -55,14 +55,14 @@ def host_names(params: Params) -> list[str]:
     return selected
 
 
-def declared_cluster(notebooks: Sequence[OwnNotebook]) -> str:
+def declared_cluster(notebooks: Sequence[UserNotebook]) -> str:
     """Return the default of ``cluster`` in the first runbook that declares one; empty if none does."""
     return next(
         (n.parameters["cluster"].default for n in notebooks if not n.is_plain and "cluster" in n.parameters), ""
     )
 
 
-def runs_folder_name(notebook: OwnNotebook) -> str:
+def runs_folder_name(notebook: UserNotebook) -> str:
     """Return the directory in ``runs/`` for a notebook whose parameters name no cluster."""
     name = suggest_node_name(re.sub(r"^\d\d_", "", notebook.path.stem))
     return f"{name[:23]}-notebook" if is_provisioned(name) else name

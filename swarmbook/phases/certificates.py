@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.ca_rotation import expiry_alert_days
@@ -37,7 +37,7 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
         return Check(
             host,
             what,
-            f"at least {many(min_days, 'day')}",
+            f"at least {format_count(min_days, 'day')}",
             actual + (f"; {advice}" if advice else ""),
             left >= min_days,
         )
@@ -56,8 +56,8 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
 def _describe_days(days: int, unit: str = "") -> str:
     """Describe the days that are left, or the time since expiry."""
     if days < 0:
-        return f"expired {many(-days - 1, 'day')} ago" if days < -1 else "expired within the last day"
-    return many(days, unit) if unit else str(days)
+        return f"expired {format_count(-days - 1, 'day')} ago" if days < -1 else "expired within the last day"
+    return format_count(days, unit) if unit else str(days)
 
 
 def _ca_advice(book: Book, authority: CertificateAuthority) -> str:

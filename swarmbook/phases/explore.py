@@ -15,7 +15,7 @@ from pathlib import Path
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.hints import insert_params_file
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
@@ -132,4 +132,4 @@ def _printing_errors() -> Iterator[None]:
 
 
 def _print(text: str) -> None:
-    display({"text/plain": mask(plain(text))}, raw=True)
+    display({"text/plain": mask(sanitize_text(text))}, raw=True)

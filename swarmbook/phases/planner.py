@@ -18,7 +18,7 @@ from swarmbook.model.notebooks import notebook_path
 from swarmbook.model.phases import PHASES, phase_of
 from swarmbook.model.plan import Cost, Plan
 from swarmbook.params import Params
-from swarmbook.params.own import own_notebook, stored_values
+from swarmbook.params.own import read_user_notebook, stored_values
 from swarmbook.params.standalone import is_standalone
 from swarmbook.providers import provider_for
 from swarmbook.state.cluster import Cluster
@@ -36,7 +36,7 @@ def steps_of(number: str) -> list[Step[Any, Any] | Look]:
 def notebook_hash(root: Path, number: str) -> str:
     """Return the SHA-256 of a notebook as it is on disk. For a user's notebook, it covers the imported modules too."""
     if number not in PHASES:
-        return own_notebook(number).digest()
+        return read_user_notebook(number).digest()
     return hashlib.sha256(notebook_path(number, root).read_bytes()).hexdigest()
 
 
@@ -52,7 +52,7 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
         with cluster.read_only():
             for number in numbers:
                 if number not in PHASES:
-                    plan_notebook(own_notebook(number), params, book)
+                    plan_notebook(read_user_notebook(number), params, book)
                     continue
                 book.turn_to(number)
                 for step in steps_of(number):
@@ -70,7 +70,7 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
                 )
     finally:
         book.close()
-    own = [own_notebook(number) for number in numbers if number not in PHASES]
+    own = [read_user_notebook(number) for number in numbers if number not in PHASES]
     parameters = stored_values(params, own, defaults=not is_standalone(params, numbers))
     reviews = {notebook.reference: build_review(notebook, parameters, cluster) for notebook in own}
     plan = Plan(cluster.name, parameters, hashes, tuple(book.ahead.steps), costs, __version__, reviews=reviews)

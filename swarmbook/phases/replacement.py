@@ -69,7 +69,7 @@ class DiscardMachines(Step[Others, Params]):
         if not remaining:
             return Others(tuple(provider_for(book).parts(names)))
         # Stop using the discarded nodes. The remaining nodes keep the cluster's lock while the machines are removed.
-        book.fleet.leave_out(names)
+        book.fleet.remove_hosts(names)
         others = book.over(remaining)
         try:
             nodes = list_nodes(others, require_swarm(others))

@@ -238,7 +238,7 @@ def _rotate_monitoring_password(book: Book, name: str) -> bool:
     return False
 
 
-def _rotated_by_swarm(book: Book, name: str) -> bool:
+def _leave_to_swarm_phase(book: Book, name: str) -> bool:
     return False
 
 
@@ -248,9 +248,9 @@ _ROTATORS: Mapping[str, Callable[[Book, str], bool]] = {
     "consul-tokens": _rotate_tokens,
     "password": _rotate_password,
     "watch-password": _rotate_monitoring_password,
-    "join-tokens": _rotated_by_swarm,
-    "unlock-key": _rotated_by_swarm,
-    "swarm": _rotated_by_swarm,
+    "join-tokens": _leave_to_swarm_phase,
+    "unlock-key": _leave_to_swarm_phase,
+    "swarm": _leave_to_swarm_phase,
 }
 
 

@@ -22,7 +22,7 @@ from swarmbook.components.backup.repository import (
     repository_of,
 )
 from swarmbook.components.backup.scheduler import STATUS
-from swarmbook.components.backup.services import backup_stack, document, metrics_folder, node_repository
+from swarmbook.components.backup.services import backup_stack, metrics_folder, node_repository, stack_document
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name, sql_command
 from swarmbook.components.galera.users import NATIVE, Logins, logins_probe, password_hash, run_sql_file_command
 from swarmbook.components.images.delivery import (
@@ -133,7 +133,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             account,
             _reports(book),
             sum(each.complete for each in contents.snapshots) if contents else 0,
-            book.fleet[account.node].ask(_may_purge_probe(account.container), quiet=True),
+            book.fleet[account.node].ask(_purge_privilege_probe(account.container), quiet=True),
         )
 
     def want(self, book: Book, seen: _CurrentState) -> _DesiredState:
@@ -163,7 +163,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             for target, text in {**shared, "my.cnf": options}.items():
                 full = stack.secret_name(salt, f"{name}-{target if target in shared else f'{node}.cnf'}", text)
                 contents[full], names.setdefault(node, {})[target] = text, full
-        stack_file = document(params, image_of(book, "backup"), names)
+        stack_file = stack_document(params, image_of(book, "backup"), names)
         return _DesiredState(params, stack_file, secrets=contents, password_hash=password_hash(NATIVE, password))
 
     def plan_preparation(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
@@ -262,7 +262,7 @@ def _read_backup_account(book: Book, members: list[str]) -> Logins:
     raise OutOfOrder("backups cannot be scheduled, because no member is serving", next="swarmbook run PARAMS --from 07")
 
 
-def _may_purge_probe(container: str) -> Probe[bool]:
+def _purge_privilege_probe(container: str) -> Probe[bool]:
     script = sh("@!{query} | as count", query=sql_command(container, _PURGE_PRIVILEGE_QUERY))
     return Probe(script, lambda facts: "1" in facts["count"])
 

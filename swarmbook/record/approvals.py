@@ -16,21 +16,28 @@ from swarmbook.model.plan import DIGEST_PREFIX, FILE, Plan
 from swarmbook.model.record import Record
 from swarmbook.record.mismatch import AuditMismatch
 from swarmbook.record.policy import Policy
-from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, CannotSign, SignatureInfo, Signing, verify
+from swarmbook.record.signing import (
+    CLUSTER_PRINCIPAL_PREFIX,
+    BadSignature,
+    CannotSign,
+    SignatureInfo,
+    SigningKey,
+    verify,
+)
 
 #: The SSH signature namespace of approvals. It differs from the namespace of records and plans, so that the author's
 #: signature on a plan cannot be reused as an approval.
 APPROVAL_NAMESPACE = "swarmbook-approval"
 
 
-def sign_approval(file: Path, plan: Plan, signing: Signing) -> Path:
+def sign_approval(file: Path, plan: Plan, signing: SigningKey) -> Path:
     """Sign a plan with a personal key, and return the signature's file, which is written beside the plan.
 
     Raises:
         UsageError: No personal key is available, or it cannot sign.
     """
     try:
-        if not signing.personal:
+        if not signing.is_personal:
             raise CannotSign("no personal key was given, and the cluster's key is shared by all operators")
         signature = signing.sign(plan.canonical(), APPROVAL_NAMESPACE)
         suffix = hashlib.sha256(signing.fingerprint().encode()).hexdigest()[:8]
@@ -68,11 +75,11 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
     return approvals
 
 
-def missing_approval(file: Path | None, plan: Plan | None, signing: Signing, approvers: Path) -> str:
+def missing_approval_reason(file: Path | None, plan: Plan | None, signing: SigningKey, approvers: Path) -> str:
     """Return the reason why a run lacks the second approval that ``approvers`` requires; empty if the run has it."""
     if file is None or plan is None or plan.partial:
         return "the run has no approved plan"
-    if not signing.personal:
+    if not signing.is_personal:
         return "the operator has no personal signing key"
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
         # Sign a test message to identify the operator, because only a signature proves that the operator holds the key.

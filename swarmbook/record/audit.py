@@ -10,7 +10,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import join_with_verb, many
+from swarmbook.base.text import format_count, join_with_verb
 from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.model.released_checks import title_of
@@ -312,7 +312,7 @@ def _check_ledger(chain: Chain, manifest_data: dict[str, Any] | None, facts: dic
     if chain.end is None:
         raise AuditMismatch(
             "the run is unfinished: it was killed or is still running. "
-            f"The ledger is intact, with {many(len(chain.events), 'event')} up to {chain.events[-1]['time']}",
+            f"The ledger is intact, with {format_count(len(chain.events), 'event')} up to {chain.events[-1]['time']}",
             code=Code.RECORD_UNFINISHED,
         )
     facts["status"] = str(chain.end.get("status", ""))

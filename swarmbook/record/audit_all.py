@@ -9,7 +9,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain
 from swarmbook.record.audit import Report, audit
@@ -49,7 +49,9 @@ class HistoryAudit:
     def to_text(self) -> str:
         """Render the report as text."""
         head = {0: "all of them unchanged, and none missing", EXIT_UNTRUSTED: "all intact, but some are not trusted"}
-        lines = [f"{self.folder}: {many(len(self.reports), 'run')}: {head.get(self.exit_code, 'verification failed')}"]
+        lines = [
+            f"{self.folder}: {format_count(len(self.reports), 'run')}: {head.get(self.exit_code, 'verification failed')}"
+        ]
         for report in self.reports:
             state = f"{report.status}, {report.signature}" if report.exit_code == 0 else report.finding
             lines.append(f"  {'✔' if report.exit_code == 0 else '✘'} {Path(report.folder).name}  {state}")
@@ -87,7 +89,7 @@ def audit_all(
         elif report.code == Code.RECORD_UNFINISHED and successors:
             note = f"it was killed, and {Path(successors[0].folder).name}, which is trusted, recorded its last hash"
             reports[at] = replace(report, exit_code=0, status="killed", signature="none", notes=(*report.notes, note))
-    findings = [*_order_findings(list(chains), chains), *_key_findings(reports)]
+    findings = [*_run_order_findings(list(chains), chains), *_signing_key_findings(reports)]
     policy = policy_for(runs[0], root, signers=named, cluster=cluster)
     if policy.in_runs_folder:
         findings += [
@@ -118,7 +120,7 @@ def _was_extended(chains: Mapping[str, Chain | None], name: str, successor: Repo
     return chain is not None and chain.head != recorded_head
 
 
-def _order_findings(names: list[str], chains: Mapping[str, Chain | None]) -> list[tuple[str, Code]]:
+def _run_order_findings(names: list[str], chains: Mapping[str, Chain | None]) -> list[tuple[str, Code]]:
     """List the runs whose link to the previous run does not match the order of the folders.
 
     This happens if a run was inserted or its date was changed.
@@ -138,7 +140,7 @@ def _order_findings(names: list[str], chains: Mapping[str, Chain | None]) -> lis
     return findings
 
 
-def _key_findings(reports: list[Report]) -> list[tuple[str, Code]]:
+def _signing_key_findings(reports: list[Report]) -> list[tuple[str, Code]]:
     """Report each run whose signing key differs from the first run's.
 
     This check applies only if there is no allowed_signers file.

@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import quote
 
 from swarmbook.base.files import write_atomic
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model import states
 from swarmbook.model.record import Record
 from swarmbook.model.results import NotebookRecord
@@ -41,7 +41,7 @@ _DESCRIPTIONS = {
 Entity = dict[str, Any]
 
 
-def crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
+def build_ro_crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
     """Build the RO-Crate metadata of a finished run.
 
     The result is deterministic. ``files`` maps each file name to its size in bytes.
@@ -114,7 +114,7 @@ def write(record: Record) -> None:
         for path in sorted(record.folder.rglob("*"))
         if path.is_file() and not path.is_symlink()
     }
-    write_atomic(record.folder / FILE, json.dumps(crate(record, files), indent=1) + "\n")
+    write_atomic(record.folder / FILE, json.dumps(build_ro_crate(record, files), indent=1) + "\n")
 
 
 def _notebook_entities(record: Record, chapter: NotebookRecord, files: Mapping[str, int]) -> Iterator[Entity]:
@@ -180,7 +180,7 @@ def _file_entity(name: str, size: int | None) -> Entity:
 def _describe_counts(part: Record | NotebookRecord) -> str:
     checks = sum(step.checks for step in part.steps)
     failed = sum(step.failed for step in part.steps)
-    return f"{many(len(part.steps), 'step')}, {many(part.changes, 'change')}, {many(checks, 'check')}, of which {failed} failed"
+    return f"{format_count(len(part.steps), 'step')}, {format_count(part.changes, 'change')}, {format_count(checks, 'check')}, of which {failed} failed"
 
 
 def _action_status(status: str, error: str) -> Entity:

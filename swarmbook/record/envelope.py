@@ -25,7 +25,7 @@ from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Chain, read_chain
 from swarmbook.record.mismatch import EXIT_UNREADABLE, AuditMismatch
 from swarmbook.record.reader import from_chain
-from swarmbook.record.signing import Signing, fingerprint
+from swarmbook.record.signing import SigningKey, fingerprint
 
 #: The envelope's file name. The file holds one envelope on one line, which is the format of an in-toto bundle.
 FILE = "manifest.intoto.jsonl"
@@ -114,7 +114,7 @@ def _deployed_dependencies(materials: Iterable[Material]) -> list[dict[str, Any]
     ]
 
 
-def write(folder: Path, raw: bytes, signing: Signing) -> None:
+def write(folder: Path, raw: bytes, signing: SigningKey) -> None:
     """Write the envelope for the manifest's bytes ``raw``, signed with the same key as the manifest.
 
     Raises:

@@ -30,8 +30,8 @@ from swarmbook.record import environment
 from swarmbook.record.chain import link_to_previous
 from swarmbook.record.journal import Journal
 from swarmbook.record.manifest import seal
-from swarmbook.record.resume import Parent
-from swarmbook.record.signing import SignatureInfo, Signing
+from swarmbook.record.resume import ResumableRun
+from swarmbook.record.signing import SignatureInfo, SigningKey
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ def _dependency_versions() -> dict[str, str]:
     return dict(sorted(versions.items()))
 
 
-class Evidence:
+class RunRecorder:
     """Writes a run's ledger from the runner's events, and seals the run's folder at the end.
 
     A failure to write the ledger does not stop the run. It is reported once, and the folder is not sealed.
@@ -120,8 +120,8 @@ class Evidence:
         self,
         folder: Path,
         cluster: Cluster | None = None,
-        signing: Signing | None = None,
-        parent: Parent | None = None,
+        signing: SigningKey | None = None,
+        parent: ResumableRun | None = None,
         note: str = "",
         reason: str = "",
         signatures: Sequence[tuple[Path, SignatureInfo]] = (),
@@ -168,7 +168,7 @@ class Evidence:
 
     # -- the run's events, in order ------------------------------------------------------------------------------------
 
-    def began(self, chapters: Sequence[NotebookJob], parameters: Mapping[str, Any]) -> None:
+    def run_began(self, chapters: Sequence[NotebookJob], parameters: Mapping[str, Any]) -> None:
         sources = [
             {
                 "number": c.number,
@@ -220,7 +220,7 @@ class Evidence:
                 write_atomic(self.folder / "modules" / name, mask(path.read_text("utf-8", "replace")))
         return {"path": chapter.own.reference, "modules": {name: _file_hash(path) for name, path in modules.items()}}
 
-    def planned(self, plan: Plan | None, approvals: Sequence[Approval]) -> None:
+    def record_plan(self, plan: Plan | None, approvals: Sequence[Approval]) -> None:
         """Save the run's plan next to the ledger, and record the plan and its approvals in the ledger."""
         if plan is not None:
             plan.save(self.folder / PLAN_FILE)
@@ -282,10 +282,10 @@ class Evidence:
         )
         self._save_head()
 
-    def interrupted(self, signal: str) -> None:
+    def run_interrupted(self, signal: str) -> None:
         self._append("interruption", signal=signal)
 
-    def ended(self, result: RunResult) -> str:
+    def run_ended(self, result: RunResult) -> str:
         """Write the last event, the manifest and the signature, and return one line about the record's status."""
         self._append(
             "end",
@@ -300,7 +300,7 @@ class Evidence:
             try:
                 outcome = seal(self.folder, self.cluster.name if self.cluster else "", self.signing)
                 if self.signing and self.cluster and self._cluster_existed and not self.cluster.exists():
-                    self.signing.retire()
+                    self.signing.delete_own_key()
                 return outcome
             except OSError as error:
                 self.trouble = WorldError(

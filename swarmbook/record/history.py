@@ -15,7 +15,7 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.markup import tag
-from swarmbook.base.text import format_hosts, many
+from swarmbook.base.text import format_count, format_hosts
 from swarmbook.model import states
 from swarmbook.model.checks import Table
 from swarmbook.model.plan import FILE as PLAN_FILE
@@ -195,9 +195,9 @@ def _describe_changes(record: Record) -> str:
             hosts.setdefault(prefix + change.sentence, []).append(change.host)
     parts = [f"{what} ({format_hosts(where)})" for what, where in hosts.items()]
     if not parts and record.changes:
-        parts = [many(record.changes, "change")]
+        parts = [format_count(record.changes, "change")]
     if cells := sum(step.unknown_effects for step in record.steps):
-        parts.insert(0, f"{many(cells, 'cell')} with unknown effects")
+        parts.insert(0, f"{format_count(cells, 'cell')} with unknown effects")
     return "; ".join(parts) or "none recorded"
 
 
@@ -219,7 +219,7 @@ def history_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
     rows = [
         [
             f"{e.started:%Y-%m-%d %H:%M:%S}", e.cluster, e.notebooks, e.signer or e.operator, e.approver,
-            " ".join(e.reason.split()), e.status + (f", {many(e.warnings, 'warning')}" if e.warnings else ""),
+            " ".join(e.reason.split()), e.status + (f", {format_count(e.warnings, 'warning')}" if e.warnings else ""),
             f"{e.changed[:60]}... ({e.changes} in all)" if brief and len(e.changed) > 80 else e.changed,
             e.integrity, e.finding, e.folder.name,
         ]
@@ -246,7 +246,7 @@ def history_html(entries: Sequence[Entry], period: str) -> str:
     ):
         good = entry.integrity == VERIFIED
         listed = (
-            page.collapsible(many(entry.changes or 0, "change"), "", changes, printed=True)
+            page.collapsible(format_count(entry.changes or 0, "change"), "", changes, printed=True)
             if len(changes) > 300
             else changes
         )
@@ -254,8 +254,6 @@ def history_html(entries: Sequence[Entry], period: str) -> str:
         rows.append(("" if good else "bad", [time, f"{name}: {notebooks}".rstrip(": "), *middle, listed, state]))
     columns = ("time (UTC)", "notebooks", "operator", "approver", "reason", "result", "changes", "record")
     bad = sum(entry.integrity != VERIFIED for entry in entries)
-    summary = (
-        f"{many(len(entries), 'run')}, {bad} not verified. Audited on {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC."
-    )
+    summary = f"{format_count(len(entries), 'run')}, {bad} not verified. Audited on {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC."
     title = f"History of runs {period}".strip()
     return page.html_page(title, tag("main", tag("h1", title), tag("p", summary), page.table(columns, rows)))

@@ -8,7 +8,7 @@ from pathlib import Path
 from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model import states
 from swarmbook.model.results import NotebookRecord, count_changes, unknown_effects_flag
 from swarmbook.record.page import html_page, result_badge, status_badge, status_style, table
@@ -22,7 +22,7 @@ def index_html(parent: Path) -> str:
     """Render the history of the runs in a cluster's runs directory, newest first."""
     rows = [_run_row(folder) for folder in reversed(list_run_folders(parent))]
     title = f"Runs of {parent.name}"
-    head = tag("h1", title), tag("p", f"{many(len(rows), 'run')}, newest first.")
+    head = tag("h1", title), tag("p", f"{format_count(len(rows), 'run')}, newest first.")
     return mask(html_page(title, tag("main", *head, table(_COLUMNS, rows, (3, 4, 5)))))
 
 
@@ -33,7 +33,7 @@ def _overview_html(root: Path) -> str:
         if runs := list_run_folders(parent):
             kind, (run, *cells) = _run_row(runs[-1], f"{parent.name}/")
             rows.append((kind, [tag("a", parent.name, href=f"{parent.name}/index.html"), run, *cells]))
-    head = tag("h1", "Runs"), tag("p", f"{many(len(rows), 'cluster')}, with the latest run of each.")
+    head = tag("h1", "Runs"), tag("p", f"{format_count(len(rows), 'cluster')}, with the latest run of each.")
     return mask(html_page("Runs", tag("main", *head, table(("cluster", *_COLUMNS), rows, (4, 5, 6)))))
 
 

@@ -13,7 +13,7 @@ from swarmbook.model import ledger
 from swarmbook.model.ledger import FORMAT, BrokenChain, read_chain
 from swarmbook.record import crate, envelope
 from swarmbook.record.reader import from_chain
-from swarmbook.record.signing import CannotSign, Signing, to_pem
+from swarmbook.record.signing import CannotSign, SigningKey, to_pem
 
 FILE, SIGNATURE = "manifest.json", "manifest.json.sig"
 #: The names of the files that hold the signer's public key, in OpenSSH and in PEM format.
@@ -57,7 +57,7 @@ def build_manifest(folder: Path, cluster: str, signer: str | None) -> bytes:
     return canonical_json({**header, "files": files, "ledger": {"head": chain.head, "lines": chain.lines}})
 
 
-def seal(folder: Path, cluster: str, signing: Signing | None) -> str:
+def seal(folder: Path, cluster: str, signing: SigningKey | None) -> str:
     """Write a finished run's manifest, sign it if possible, and return one line that describes the result."""
     unsigned_reason = "no key to sign with"
     try:

@@ -11,7 +11,7 @@ from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
 from swarmbook.base.files import write_atomic
-from swarmbook.base.markup import Markup, joined, tag
+from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.secrets import mask
 from swarmbook.model import states
 from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed_notebook
@@ -22,7 +22,7 @@ _COLOUR_SEQUENCE = re.compile(r"\x1b\[[0-9;]*m")
 
 def outputs_html(outputs: Sequence[Mapping[str, Any]]) -> Markup:
     """Render a cell's outputs."""
-    return joined(filter(None, map(_output_html, outputs)), "\n")
+    return join_markup(filter(None, map(_output_html, outputs)), "\n")
 
 
 def _output_html(output: Mapping[str, Any]) -> Markup:
@@ -59,7 +59,7 @@ def notebook_html(notebook: Any, title: str, exists: Callable[[str], bool] = lam
             parts.append(Markup(markdown.renderer.render(tokens, markdown.options, {})))
         elif cell.cell_type == "code" and cell.source.strip():
             parts.append(_code_cell_html(cell))
-    return mask(html_page(title, tag("main", joined(parts, "\n")), pictures=True))
+    return mask(html_page(title, tag("main", join_markup(parts, "\n")), pictures=True))
 
 
 def _code_cell_html(cell: Any) -> Markup:
@@ -72,7 +72,7 @@ def _code_cell_html(cell: Any) -> Markup:
         status_badge(status),
         f" {format_duration(float(metadata['duration']))}" if metadata.get("duration") else "",
     )
-    return joined((source, muted(joined(badge)), outputs_html(cell.outputs)), "\n")
+    return join_markup((source, muted(join_markup(badge)), outputs_html(cell.outputs)), "\n")
 
 
 def _rewrite_links(tokens: Sequence[Token], exists: Callable[[str], bool]) -> None:

@@ -15,7 +15,7 @@ import nbformat
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_when_saved
 from swarmbook.model import states
-from swarmbook.model.notebooks import OwnNotebook
+from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import step_id
 from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import output_warning, read_outputs, uncalled_warning
@@ -71,7 +71,7 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
     return step.with_counts(shown.counts)
 
 
-def mark_caveats(cells: Iterable[Any], notebook: OwnNotebook) -> None:
+def mark_caveats(cells: Iterable[Any], notebook: UserNotebook) -> None:
     """Mark the cells that have unknown effects or define an uncalled step. Call this before executing the notebook."""
     unknown = {cell.source.strip() for cell in notebook.cells if cell.number in notebook.unknown_cells}
     numbers = {cell.source.strip(): cell.number for cell in notebook.cells}
@@ -161,7 +161,7 @@ def to_injectable(value: Any) -> Any:
     return value
 
 
-def count_steps(path: Path, own: OwnNotebook | None = None) -> int:
+def count_steps(path: Path, own: UserNotebook | None = None) -> int:
     """Count a notebook's steps. Return 0 for an unreadable notebook, whose error is reported when it is run."""
     try:
         nb = nbformat.reads(read_when_saved(path), as_version=4)

@@ -9,7 +9,7 @@ from datetime import datetime, timezone
 from importlib.resources import files
 from typing import Any
 
-from swarmbook.base.markup import Markup, escape, joined, tag
+from swarmbook.base.markup import Markup, escape, join_markup, tag
 from swarmbook.model import states
 from swarmbook.model.results import StepRecord
 
@@ -64,7 +64,7 @@ def code(text: object) -> Markup:
     return tag(
         "code",
         *(
-            joined(_WRAP_POINTS.split(word), Markup("<wbr>")) if len(word) > _MAX_UNBROKEN_LENGTH else word
+            join_markup(_WRAP_POINTS.split(word), Markup("<wbr>")) if len(word) > _MAX_UNBROKEN_LENGTH else word
             for word in words
         ),
     )
@@ -103,7 +103,7 @@ def table(columns: Sequence[str], rows: Iterable[tuple[str, Sequence[object]]], 
         tag("tr", *(tag("td", c, class_=k, data_c=n) for c, k, n in zip(cells, kinds, columns)), class_=kind or None)
         for kind, cells in rows
     )
-    return tag("table", tag("thead", head), tag("tbody", joined(lines)), class_="stack")
+    return tag("table", tag("thead", head), tag("tbody", join_markup(lines)), class_="stack")
 
 
 def value_table(values: Mapping[str, Any]) -> Markup:

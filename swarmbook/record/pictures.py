@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import many, natural_sort_key
+from swarmbook.base.markup import Markup, join_markup, tag
+from swarmbook.base.text import format_count, natural_sort_key
 from swarmbook.model import states
 from swarmbook.model.record import Record
 from swarmbook.model.results import StepRecord
@@ -80,11 +80,13 @@ def timeline_rows(record: Record) -> Markup:
     for host, spans in sorted(hosts.items(), key=lambda item: natural_sort_key(item[0])):
         work = [(*bar, "work", "") for bar in merge_spans(spans, seconds / _WIDTH)]
         parts.append(
-            _timeline_row(f"{host}, {many(len(spans), 'command')}", work, seconds, f"{total_duration(spans):.1f} s")
+            _timeline_row(
+                f"{host}, {format_count(len(spans), 'command')}", work, seconds, f"{total_duration(spans):.1f} s"
+            )
         )
     ticks = tag("span", *(tag("span", f"{seconds * part / 4:.0f} s") for part in range(5)), class_="axis")
     parts.append(tag("div", tag("span", class_="name"), ticks, tag("span"), class_="lane", aria_hidden="true"))
-    return joined(parts)
+    return join_markup(parts)
 
 
 def _step_bar(step: StepRecord, start: float, at: int) -> tuple[float, float, str, str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 from swarmbook.base.errors import UsageError
 from swarmbook.base.extensions import extension
 from swarmbook.base.files import write_atomic
-from swarmbook.base.markup import Markup, joined, tag
+from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.record import Record
@@ -43,9 +43,9 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     parts = {key: (title, part) for key, (title, part) in (first | parts).items() if part}
     links = tag("nav", *(tag("a", title, href=f"#{key}") for key, (title, _) in parts.items()), aria_label="Sections")
     top = tag("h1", f"Run of {cluster}, {format_utc(record.began)}"), sections.summary_section(record, signature)
-    body = joined((tag("section", tag("h2", title), part, id=key) for key, (title, part) in parts.items()), "\n")
+    body = join_markup((tag("section", tag("h2", title), part, id=key) for key, (title, part) in parts.items()), "\n")
     skip = tag("a", "Skip to the checks", class_="skip", href="#checks")
-    page = joined((skip, tag("header", *top, links), tag("main", "\n", body, "\n")), "\n")
+    page = join_markup((skip, tag("header", *top, links), tag("main", "\n", body, "\n")), "\n")
     return mask(html_page(f"{record.status}: run of {cluster}, {format_utc(record.began)}", page))
 
 

@@ -17,7 +17,7 @@ from swarmbook.record.reader import from_chain, read_unbroken
 
 
 @dataclass(frozen=True)
-class Parent:
+class ResumableRun:
     """The parts of an earlier run's record that are needed to resume it.
 
     Args:
@@ -56,7 +56,7 @@ class Parent:
         numbers = [
             number
             for number in self.chapters
-            if not (number in PHASES and PHASES[number].removes) or number not in self.completed
+            if not (number in PHASES and PHASES[number].is_destructive) or number not in self.completed
         ]
         if not numbers:
             raise UsageError(
@@ -68,7 +68,7 @@ class Parent:
         return numbers
 
 
-def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> Parent:
+def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> ResumableRun:
     """Read the run to resume, which may have been killed.
 
     ``trusted`` is the trusted part of the run's ledger, which determines what to run. The default is the whole ledger.
@@ -86,7 +86,7 @@ def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> Parent:
             seen="its first event names no notebooks" if record.run else "its first event names no run",
             next=f"swarmbook audit {shell_quoted(folder)}",
         )
-    return Parent(
+    return ResumableRun(
         folder,
         record.run,
         record.cluster,

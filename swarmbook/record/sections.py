@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from swarmbook.base.hints import insert_params_file
-from swarmbook.base.markup import Markup, joined, tag
-from swarmbook.base.text import format_hosts, many
+from swarmbook.base.markup import Markup, join_markup, tag
+from swarmbook.base.text import format_count, format_hosts
 from swarmbook.model import states
 from swarmbook.model.checks import Check, alike
 from swarmbook.model.record import Record
@@ -60,7 +60,7 @@ def summary_section(record: Record, signature: str) -> Markup:
     if record.broken:
         broken = tag("b", f"■ The ledger failed verification: {record.broken}.")
         parts.append(tag("p", broken, " The information below may have been modified."))
-    return joined((tag("div", *parts, class_=f"verdict {kind}"), _key_figures(record, signature)))
+    return join_markup((tag("div", *parts, class_=f"verdict {kind}"), _key_figures(record, signature)))
 
 
 def _authorization(record: Record) -> str:
@@ -84,10 +84,14 @@ def _authorization(record: Record) -> str:
 def _describe_counts(record: Record) -> str:
     total = max(sum(step.checks for step in record.steps), len(record.checks))
     missed = len(record.chapters) - len(record.reached)
-    words = f"{many(total, 'check')}, {record.failed} failed"
+    words = f"{format_count(total, 'check')}, {record.failed} failed"
     if record.status == states.COMPLETED and not record.failed:
-        words = f"All {many(total, 'check')} passed" if total else "No checks"
-    return f"{words}; {count_changes(record.steps)}" + (f"; {many(missed, 'notebook')} not run" if missed else "") + "."
+        words = f"All {format_count(total, 'check')} passed" if total else "No checks"
+    return (
+        f"{words}; {count_changes(record.steps)}"
+        + (f"; {format_count(missed, 'notebook')} not run" if missed else "")
+        + "."
+    )
 
 
 def _key_figures(record: Record, signature: str) -> Markup:
@@ -131,14 +135,14 @@ def comparison_section(record: Record, before: Record | None) -> Markup:
     earlier = f" ({before.status}, {format_duration(before.seconds)}, {count_changes(before.steps)}): "
     now = f"this run took {format_duration(record.seconds)} and {'had' if record.unknown_effects else 'made'} {count_changes(record.steps)}."
     ran = ", ".join(sorted(both)) or "none"
-    return joined((
+    return join_markup((
         tag("p", "Compared with ", link, earlier, now),
         tag("p", f"Checks in the notebooks common to both runs ({ran}): {comparison.describe_counts('check')}."),
         table(("parameter", "before", "after"), (("", (d.name, code(d.before), code(d.after))) for d in changed_parameters))
         if changed_parameters
         else tag("p", "Parameters: no difference."),
         _changed_checks(flipped),
-        collapsible("Different value, same result", many(len(measured), "check"), _changed_checks(measured)) if measured else "",
+        collapsible("Different value, same result", format_count(len(measured), "check"), _changed_checks(measured)) if measured else "",
     ))  # fmt: skip
 
 
@@ -162,7 +166,7 @@ def _changed_checks(differences: Sequence[Difference]) -> Markup:
         for d, hosts in list(groups.items())[:_MAX_COMPARISON_ROWS]
     ]
     left = muted(f"{len(groups) - len(rows)} more rows are not shown.") if len(groups) > len(rows) else ""
-    return joined((table(("step", "hosts", "check", "before", "after", "state"), rows) if rows else "", left))
+    return join_markup((table(("step", "hosts", "check", "before", "after", "state"), rows) if rows else "", left))
 
 
 # -- plan and approval -------------------------------------------------------------------------------------------------
@@ -179,7 +183,7 @@ def approval_section(record: Record) -> Markup:
         parts.append(tag("p", "Resumes ", link, f" ({parent.status})."))
     if (plan := record.plan) is not None:
         held = "The approved steps were restricted to" if plan.partial else "Restricted to"
-        parts.append(tag("p", f"{held} the plan ", code(plan.digest), f" ({many(plan.changes, 'change')})."))
+        parts.append(tag("p", f"{held} the plan ", code(plan.digest), f" ({format_count(plan.changes, 'change')})."))
     if record.approvals:
         rows = [
             (
@@ -189,7 +193,7 @@ def approval_section(record: Record) -> Markup:
                     a.by,
                     tag("span", a.word, class_="mark"),
                     code(_shorten_method(a.how)),
-                    joined(a.what, tag("br")),
+                    join_markup(a.what, tag("br")),
                 ),
             )
             for a in record.approvals
@@ -203,9 +207,9 @@ def approval_section(record: Record) -> Markup:
             for change in step.planned:
                 hosts.setdefault(change.sentence, []).append(change.host)
             body = table(("hosts", "change"), (("", (format_hosts(where), what)) for what, where in hosts.items()))
-            count = tag("span", many(len(step.planned), "change"))
+            count = tag("span", format_count(len(step.planned), "change"))
             parts.append(collapsible(f"{step.number} {step.heading}", count, body, printed=True))
-    return joined(parts)
+    return join_markup(parts)
 
 
 def _shorten_method(how: str) -> str:
@@ -230,7 +234,7 @@ def checks_section(record: Record) -> Markup:
             for step, step_checks in _by_step(failed)
             for kind, cells in _check_rows(step_checks)
         ]
-        parts += [tag("h3", f"{many(len(failed), 'check')} failed"), table(("step", *_CHECK_COLUMNS), rows)]
+        parts += [tag("h3", f"{format_count(len(failed), 'check')} failed"), table(("step", *_CHECK_COLUMNS), rows)]
     size = left = 0
     for step, step_checks in _by_step(record.checks):
         bad = sum(not check.ok for check in step_checks)
@@ -247,9 +251,11 @@ def checks_section(record: Record) -> Markup:
         parts.append(collapsible(f"{step.number} {step.heading}", count, body, opened=bool(bad), printed=True))
     if left:
         parts.append(
-            muted(f"{many(left, 'check')} not shown here. See the notebooks; the totals above include all checks.")
+            muted(
+                f"{format_count(left, 'check')} not shown here. See the notebooks; the totals above include all checks."
+            )
         )
-    return joined(parts) or muted("No checks were run.")
+    return join_markup(parts) or muted("No checks were run.")
 
 
 def _by_step(pairs: Iterable[tuple[StepRecord, Check]]) -> list[tuple[StepRecord, list[Check]]]:
@@ -279,14 +285,14 @@ def steps_section(record: Record) -> Markup:
         proof, name = _RESUME_LABELS.get(chapter.proof, ""), f"{chapter.number} {chapter.name}"
         took = tag("small", format_duration(chapter.seconds), class_="num")
         parts.append(
-            tag("h3", joined((name, status_badge(chapter.status, chapter.steps), tag("small", proof) if proof else "", took), " "))
+            tag("h3", join_markup((name, status_badge(chapter.status, chapter.steps), tag("small", proof) if proof else "", took), " "))
         )  # fmt: skip
         file = chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"
         pages = [name for name in (file.replace(".ipynb", ".html"), file) if (record.folder / name).exists()]
         if pages:
-            parts.append(tag("p", joined((tag("a", name, href=name) for name in pages), " · ")))
+            parts.append(tag("p", join_markup((tag("a", name, href=name) for name in pages), " · ")))
         parts += [_step_html(step, budget) for step in chapter.steps] or [muted("No steps were recorded.")]
-    return joined(parts)
+    return join_markup(parts)
 
 
 class _CharacterBudget:
@@ -296,15 +302,15 @@ class _CharacterBudget:
 
 def _step_html(step: StepRecord, budget: _CharacterBudget) -> Markup:
     counts = [
-        many(step.hosts, "host") if step.hosts else "",
+        format_count(step.hosts, "host") if step.hosts else "",
         count_changes([step]),
-        many(step.checks, "check") if step.checks else "",
+        format_count(step.checks, "check") if step.checks else "",
         format_duration(step.seconds),
     ]
-    tail = joined(tag("span", text) for text in counts if text)
+    tail = join_markup(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary else ""
     return collapsible(
-        joined((step.heading, status_badge(step.status, [step])), " "), tail, joined((summary, _commands_html(step.commands, budget))),
+        join_markup((step.heading, status_badge(step.status, [step])), " "), tail, join_markup((summary, _commands_html(step.commands, budget))),
         printed=True
     )  # fmt: skip
 
@@ -336,10 +342,10 @@ def _commands_html(commands: Sequence[Command], budget: _CharacterBudget) -> Mar
         block += f"\n{tail}" if tail else ""
         budget.left -= len(block)
         if budget.left < 0 and exit_code == 0:
-            parts.append(f"# {many(len(groups) - at, 'command')} more: see the ledger")
+            parts.append(f"# {format_count(len(groups) - at, 'command')} more: see the ledger")
             break
         parts.append(block)
-    return tag("pre", joined(parts, "\n\n"))
+    return tag("pre", join_markup(parts, "\n\n"))
 
 
 # -- parameters --------------------------------------------------------------------------------------------------------
@@ -349,7 +355,7 @@ def parameters_section(record: Record) -> Markup:
     """Render the parameters, collapsed because there are many and few readers need them."""
     values = dict(sorted(record.parameters.items()))
     return collapsible(
-        "Values used by the notebooks", many(len(values), "parameter"), value_table(values), printed=True
+        "Values used by the notebooks", format_count(len(values), "parameter"), value_table(values), printed=True
     )
 
 
@@ -371,13 +377,16 @@ def record_section(record: Record, signature: str) -> Markup:
         ("Host keys", "host", record.host_keys),
     ):
         if values:
-            parts.append(collapsible(title, many(len(values), noun), value_table(values), printed=True))
+            parts.append(collapsible(title, format_count(len(values), noun), value_table(values), printed=True))
     files = sorted(p for p in record.folder.rglob("*") if p.is_file() and not p.name.startswith("."))
     rows = [
         ("", (tag("a", name, href=name), f"{path.stat().st_size:,}"))
         for path in files
         if (name := path.relative_to(record.folder).as_posix()) != "report.html"
     ]
-    return joined(
-        (*parts, collapsible("Files", many(len(rows), "file"), table(("file", "bytes"), rows, (1,)), printed=True))
+    return join_markup(
+        (
+            *parts,
+            collapsible("Files", format_count(len(rows), "file"), table(("file", "bytes"), rows, (1,)), printed=True),
+        )
     )

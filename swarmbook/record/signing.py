@@ -28,7 +28,7 @@ from cryptography.hazmat.primitives.serialization import (
 
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic, write_private
-from swarmbook.base.secrets import watch
+from swarmbook.base.secrets import watch_cluster_folder
 from swarmbook.model.rundir import approvers_file
 from swarmbook.record.journal import Journal
 from swarmbook.state.cluster import Cluster
@@ -97,7 +97,7 @@ def to_pem(public: str) -> bytes:
     return key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
 
 
-class Signing:
+class SigningKey:
     """The key that signs a cluster's runs.
 
     The key is chosen in this order: ``key``; git's ``user.signingkey`` if ``gpg.format`` is ``ssh``; the cluster's own
@@ -136,7 +136,7 @@ class Signing:
             self._path, self.source = Path(from_git).expanduser().absolute(), f"git's user.signingkey {from_git}"
         else:
             self.source = f"the key of cluster {cluster.name}"
-            watch(self.own_key.parent)
+            watch_cluster_folder(self.own_key.parent)
             self._load_own_key()
 
     @property
@@ -157,14 +157,14 @@ class Signing:
             return False
         return True
 
-    def retire(self) -> None:
+    def delete_own_key(self) -> None:
         """Delete the key of a removed cluster, so that no one can sign altered records with it."""
         own = self.own_key
         for file in (own, own.with_suffix(".pub")):
             file.unlink(missing_ok=True)
 
     @property
-    def personal(self) -> bool:
+    def is_personal(self) -> bool:
         """Whether the signing key belongs to the user, as opposed to being the cluster's own key."""
         return self.has_key() and not self._private
 

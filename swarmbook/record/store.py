@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.base.translate import describe_error
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, read_chain
@@ -74,7 +74,7 @@ def _copy_new_runs(parent: Path, address: str) -> str:
         fs.put_file(str(files[-1]), targets[-1])
     if new:
         _write_index(fs, root, parent.name)
-    return f"{many(len(new), 'run')} copied, {many(len(stored) + len(new), 'run')} in the store"
+    return f"{format_count(len(new), 'run')} copied, {format_count(len(stored) + len(new), 'run')} in the store"
 
 
 def _is_still_open(folder: Path) -> bool:

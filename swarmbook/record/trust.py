@@ -26,7 +26,7 @@ from swarmbook.record.policy import policy_for, signers_from_environment
 from swarmbook.record.signing import (
     CLUSTER_PRINCIPAL_PREFIX,
     BadSignature,
-    Signing,
+    SigningKey,
     add_allowed_signer,
     allowed_signers,
     verify,
@@ -123,7 +123,7 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
         raise _not_trusted_error("the plan", file, reason, Code.RECORD_NOT_VOUCHED, next)
 
 
-def sign_plan(file: Path, signing: Signing) -> str:
+def sign_plan(file: Path, signing: SigningKey) -> str:
     """Write a signature next to a plan's file, and return one line that describes it.
 
     Raises:
@@ -165,7 +165,7 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
 
 def _is_destructive(numbers: Iterable[str]) -> bool:
     """Tell whether any of these notebooks may destroy something. A user's notebook always counts as destructive."""
-    return any(number not in PHASES or PHASES[number].removes for number in numbers)
+    return any(number not in PHASES or PHASES[number].is_destructive for number in numbers)
 
 
 def _resume_advice(option: str, cluster: str | None) -> str:

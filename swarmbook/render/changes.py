@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from swarmbook.base.errors import PlanMismatch
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Table
 from swarmbook.model.health import OriginalEngineState
@@ -92,7 +92,9 @@ def _with_price(template: str) -> Callable[[Change], str]:
 def _describe_recovery(change: Change) -> str:
     lost = change.transactions
     action = "running member made the primary component" if change.state == "living" else "cluster bootstrapped"
-    which = "any later transactions on other members" if lost in ("", "UNKNOWN") else many(int(lost), "transaction")
+    which = (
+        "any later transactions on other members" if lost in ("", "UNKNOWN") else format_count(int(lost), "transaction")
+    )
     return (
         f"{action} at {change.position}"
         + (f"; lost: {which}" if lost else "")
@@ -105,7 +107,7 @@ def _describe_rejoin(change: Change) -> str:
         return "rejoins with a full state transfer (SST)"
     if change.transactions == "0":
         return "rejoins; already up to date"
-    return f"rejoins; {many(int(change.transactions), 'transaction')} behind (IST if still in the donor's cache, otherwise SST)"
+    return f"rejoins; {format_count(int(change.transactions), 'transaction')} behind (IST if still in the donor's cache, otherwise SST)"
 
 
 def _describe_replacement(change: Change) -> str:
@@ -157,7 +159,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     )(change),
     Action.WALL: _describe_firewall,
     Action.REMOVE_WALL: lambda change: f"the firewall: nftables table {change.table}, {' '.join(change.paths)}",
-    Action.OPEN_PORTS: lambda change: f"{many(len(change.rules), 'rule')} added to the host's firewall",
+    Action.OPEN_PORTS: lambda change: f"{format_count(len(change.rules), 'rule')} added to the host's firewall",
     Action.CLOSE_PORTS: lambda change: f"swarmbook's rules in the host's firewall: {'; '.join(change.rules)}",
     Action.ISSUE: _with_reason("certificate {} issued"),
     Action.INSTALL_ENGINE: lambda change: (
@@ -322,8 +324,8 @@ def cost_table(plan: Plan) -> Table:
     rows = [[c.name, c.what, "new" if c.new else "existing", total([(c, cost)])] for c, cost in paid]
     new_machines = [(c, cost) for c, cost in paid if c.new]
     totals = [
-        ["new", many(len(new_machines), "machine"), "", total(new_machines)],
-        ["total", many(len(paid), "machine"), "", total(paid)],
+        ["new", format_count(len(new_machines), "machine"), "", total(new_machines)],
+        ["total", format_count(len(paid), "machine"), "", total(paid)],
     ]
     return Table(["node", "machine", "status", "per month" if monthly else "per hour"], [*rows, *totals])
 
@@ -333,12 +335,12 @@ def summary(plan: Plan) -> str:
     count = len(plan.changes)
     hosts = {change.host for _, change in plan.changes} - {"cluster", "here"}
     unknown = sum(bool(step.unknown) for step in plan.steps)
-    where = f" on {many(len(hosts), 'host')}" if hosts else ""  # cluster-wide changes have no host
-    words = f"{many(count, 'change')}{where}" if count else "nothing to change"
+    where = f" on {format_count(len(hosts), 'host')}" if hosts else ""  # cluster-wide changes have no host
+    words = f"{format_count(count, 'change')}{where}" if count else "nothing to change"
     if cells := sum(len(review.unknown_cells) for review in plan.reviews.values()):
-        words = (f"{words}, " if count else "") + f"{many(cells, 'cell')} with unknown effects"
+        words = (f"{words}, " if count else "") + f"{format_count(cells, 'cell')} with unknown effects"
         unknown = sum(bool(step.unknown) for step in plan.steps if step.phase not in plan.reviews)
-    return words + (f", {many(unknown, 'step')} not known yet" if unknown else "")
+    return words + (f", {format_count(unknown, 'step')} not known yet" if unknown else "")
 
 
 def plan_text(plan: Plan, width: int = 0) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from swarmbook.base.markup import Markup, tag
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model.transcript import Command
 
 
@@ -33,5 +33,5 @@ def as_html(commands: Iterable[Command], picture: str = "") -> Markup:
     if not ran:
         return Markup()
     hosts = _by_host(ran)
-    head = f"{many(len(ran), 'command')} on {many(len(hosts), 'host')}, {sum(c.seconds for c in ran):.1f} s in total"
+    head = f"{format_count(len(ran), 'command')} on {format_count(len(hosts), 'host')}, {sum(c.seconds for c in ran):.1f} s in total"
     return tag("details", tag("summary", head), Markup(picture), tag("pre", as_script(ran)))

@@ -25,7 +25,7 @@ class Curve:
     points: Sequence[tuple[float, float]]
 
 
-def curves(
+def draw_curves(
     drawn: Sequence[Curve], title: str, unit: str = "", now: datetime | None = None, *, elapsed: bool = False
 ) -> str:
     """Draw curves on a shared time axis.

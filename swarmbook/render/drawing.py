@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from swarmbook.base.markup import Markup, joined, tag
+from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.text import natural_sort_key, truncate
 
 #: The label of the timeline's row for the control host.
@@ -36,7 +36,7 @@ def picture(width: int, height: int, title: str, summary: str, elements: Iterabl
     The elements have no IDs, because IDs could collide on a page with several pictures.
     """
     page = tag("rect", class_="page", x=0.5, y=0.5, width=width - 1, height=height - 1, rx=8)
-    inside = joined(("", tag("title", title), tag("desc", summary), Markup(_STYLE), page, *elements, ""), "\n")
+    inside = join_markup(("", tag("title", title), tag("desc", summary), Markup(_STYLE), page, *elements, ""), "\n")
     return tag(
         "svg",
         inside,

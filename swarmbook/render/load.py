@@ -21,11 +21,11 @@ _MAX_GAP_LABELS = 3
 _CHAR_WIDTH = 6.8
 
 
-def milliseconds(seconds: float) -> str:
+def format_latency(seconds: float) -> str:
     """Format a latency in milliseconds, or in seconds if it is at least one second.
 
     Example:
-        >>> milliseconds(0.0123), milliseconds(3.07)
+        >>> format_latency(0.0123), format_latency(3.07)
         ('12 ms', '3.1 s')
     """
     return f"{seconds:.1f} s" if seconds >= 1 else f"{seconds * 1000:.0f} ms"

@@ -10,7 +10,7 @@ from types import TracebackType
 from typing import Any
 
 from swarmbook.base import activity
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import truncate
 from swarmbook.model.rundir import RunFolder
@@ -52,7 +52,7 @@ class Progress:
 
                 if get_ipython() is None:
                     return
-                data = {"text/plain": mask(plain(text))}
+                data = {"text/plain": mask(sanitize_text(text))}
                 if self._handle is None:
                     self._handle = display(data, raw=True, display_id=True)
                 else:

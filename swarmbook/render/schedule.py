@@ -60,7 +60,7 @@ def _quote_for_unit(text: str) -> str:
     return f'"{text}"' if re.search(r"[^A-Za-z0-9_./:@+,=%-]", text) else text
 
 
-def units(schedule: Schedule) -> dict[str, str]:
+def systemd_units(schedule: Schedule) -> dict[str, str]:
     """Return the contents of a systemd service and its timer, by file name."""
     name = f"swarmbook-{schedule.what}-{schedule.cluster}"
     command = " ".join(_quote_for_unit(word).replace("$", "$$") for word in schedule.command)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from swarmbook.base.markup import joined, tag
+from swarmbook.base.markup import join_markup, tag
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model.rundir import RunFolder
 
 
@@ -39,13 +39,13 @@ def confirm_box(word: str, things: Sequence[str], on_confirm: Callable[[], None]
     import ipywidgets as w
 
     heading = "Confirm this order" if word == "ORDER" else "Confirm these permanent changes"
-    rows = joined(tag("li", mask(thing)) for thing in things)
+    rows = join_markup(tag("li", mask(thing)) for thing in things)
     field = w.Text(placeholder=f"type {word}", description="Confirm:", continuous_update=True)
     button = w.Button(
         description=word.capitalize(),
         disabled=True,
         button_style="" if word == "ORDER" else "danger",
-        tooltip=f"Confirm {many(len(things), 'change')}",
+        tooltip=f"Confirm {format_count(len(things), 'change')}",
     )
     status = w.HTML(f"Type {word} and press the button; then run the cell again.")
 

@@ -98,5 +98,5 @@ def run_jobs(jobs: Sequence[Job], at_once: int, report: Callable[[str], None]) -
         report(f"{job.cluster}: {outcome.status}, {outcome.seconds:.1f} s")
         return outcome
 
-    with StopSignals() as stop, stop.subscribed(interrupt), ThreadPoolExecutor(at_once) as pool:
+    with StopSignals() as stop, stop.on_stop(interrupt), ThreadPoolExecutor(at_once) as pool:
         return list(pool.map(run, jobs))

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
 from swarmbook.base.hints import insert_params_file
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import many, truncate
+from swarmbook.base.text import format_count, truncate
 from swarmbook.model import states
 from swarmbook.model.registry import step_title
 from swarmbook.model.results import count_changes
@@ -80,9 +80,9 @@ class Console:
         ``activity`` returns the current activity, and is called only when the activity is shown.
         """
         if self._bar is not None:
-            self._bar.set_postfix_str(truncate(plain(activity()), _ACTIVITY_WIDTH, self.ellipsis), refresh=True)
+            self._bar.set_postfix_str(truncate(sanitize_text(activity()), _ACTIVITY_WIDTH, self.ellipsis), refresh=True)
         elif not self.tty and time.monotonic() - self._last_output >= PROGRESS_INTERVAL_S:
-            doing = plain(activity())
+            doing = sanitize_text(activity())
             self.line(
                 f"{self.ellipsis} still running: {step_title(title)} ({seconds:.0f} s)"
                 + (f": {truncate(doing, _ACTIVITY_WIDTH, self.ellipsis)}" if doing else "")
@@ -95,7 +95,7 @@ class Console:
         columns = [
             f"{step.number} {step.chapter}".ljust(self._label_width),
             title.ljust(_TITLE_WIDTH),
-            (many(step.hosts, "host") if step.hosts else "").rjust(8),
+            (format_count(step.hosts, "host") if step.hosts else "").rjust(8),
             (count_changes([step]) if acted else "").rjust(11),
             seconds,
             f" {mark}",
@@ -115,7 +115,7 @@ class Console:
         missed = sum(1 for step in chapter.steps if step.status == states.NOT_RUN)
         head = f"{self.failure_mark} {chapter.number} {chapter.name}: {chapter.status}"
         if missed:
-            head += f"; {many(missed, 'step')} did not run"
+            head += f"; {format_count(missed, 'step')} did not run"
         self.line("", even_if_quiet=True)
         self.line(head, even_if_quiet=True)
         self.line(f"{error.get('ename', 'Error')}: {error.get('evalue') or '(no message)'}", even_if_quiet=True)
@@ -163,7 +163,7 @@ class Console:
             return
         self._last_output = time.monotonic()
         encoding = getattr(self.stream, "encoding", None) or "utf-8"
-        text = mask(plain(insert_params_file(text))).encode(encoding, "replace").decode(encoding)
+        text = mask(sanitize_text(insert_params_file(text))).encode(encoding, "replace").decode(encoding)
         try:
             if self._bar is not None:
                 self._bar.write(text, file=self.stream)

@@ -202,7 +202,7 @@ class Execution:
         self.prepare()
         self.notify("notebook_started", self.nb)
         try:
-            with self.stop.subscribed(lambda: loop.call_soon_threadsafe(self.stopping.set)):
+            with self.stop.on_stop(lambda: loop.call_soon_threadsafe(self.stopping.set)):
                 self.save()
                 if self.stop.requested or not await self.start_kernel(kernel_name, start_timeout):
                     status = INTERRUPTED

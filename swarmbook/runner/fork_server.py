@@ -19,7 +19,7 @@ import time
 from typing import Any
 
 from swarmbook.base.process import blocked_imports
-from swarmbook.model.registry import Kind, numbers_of
+from swarmbook.model.registry import Kind, phase_numbers
 
 #: Seconds between checks for exited kernels. An exit normally closes the kernel's pipe to this server, but polling is
 #: still needed because a child process of the kernel can keep that pipe open.
@@ -35,7 +35,7 @@ def serve(preload: bool = True) -> None:
     if preload:
         # Import only the first phase's modules now, which takes about as long as the runner's own startup. Importing
         # the modules of all phases would delay the first notebook.
-        _preload_modules(numbers_of(Kind.BUILD)[0])
+        _preload_modules(phase_numbers(Kind.BUILD)[0])
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):
         from ipykernel.kernelapp import launch_new_instance

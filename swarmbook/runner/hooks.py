@@ -16,7 +16,7 @@ import requests
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WaitTimeout
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask, mask_data, resolve
 from swarmbook.base.translate import describe_error, is_external
 from swarmbook.base.wait import wait_for
@@ -147,7 +147,7 @@ def send_to_hooks(hooks: Sequence[Hook], report: Mapping[str, Any], folder: str,
                 raise
             problem = describe_error(error)
         if problem:
-            lines.append(plain(mask(f"{hook.name}: {problem}")))
+            lines.append(sanitize_text(mask(f"{hook.name}: {problem}")))
     return lines
 
 

@@ -20,10 +20,10 @@ from swarmbook.model.ledger import Ledger
 from swarmbook.model.registry import CUSTOM_CELL, step_title
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
-from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX, Evidence
+from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX, RunRecorder
 from swarmbook.record.notebooks import mark_caveats, read_notebook, recorded_step, step_titles
 from swarmbook.record.runs import create_run_folder
-from swarmbook.record.signing import Signing
+from swarmbook.record.signing import SigningKey
 from swarmbook.runner.console import Console
 from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.run import seal_run, write_summary
@@ -80,7 +80,7 @@ class InteractiveRecord:
         self._nb = v4.new_notebook(metadata={"language_info": {"name": "python"}})
         self._nb.cells = [v4.new_code_cell(code, metadata={"tags": ["parameters"]})]
         self._record = NotebookRecord(chapter.number, chapter.name, states.RUNNING, notebook=self._chapter.notebook)
-        self._evidence: Evidence | None = None
+        self._evidence: RunRecorder | None = None
         self._began = time.monotonic()
         self._cell: Any = None
         self._title = ""
@@ -166,15 +166,15 @@ class InteractiveRecord:
 
     def _create_run_folder(self) -> None:
         folder = create_run_folder(self.cluster.root / "runs" / self.cluster.name)
-        self._evidence = Evidence(
+        self._evidence = RunRecorder(
             folder,
             self.cluster,
-            Signing(self.cluster, None),
+            SigningKey(self.cluster, None),
             note=_INTERACTIVE_NOTE if self._interactive else _PAPERMILL_NOTE,
         )
-        self._evidence.began([self._chapter], self._chapter.parameters)
+        self._evidence.run_began([self._chapter], self._chapter.parameters)
         self._evidence.notebook_began(self._chapter)
-        self.transcript.record_in(Ledger(folder))
+        self.transcript.set_ledger(Ledger(folder))
 
     def _result(self, status: str) -> RunResult:
         assert self._evidence is not None
@@ -220,7 +220,7 @@ class InteractiveRecord:
             self._evidence.notebook_ended(self._record)
             seal_run(self._result(self._record.status), self._evidence, Console(io.StringIO()))
         self._evidence = None
-        self.transcript.record_in(None)  # a sealed ledger must not be extended
+        self.transcript.set_ledger(None)  # a sealed ledger must not be extended
 
 
 def _is_inspection(cell: Any) -> bool:

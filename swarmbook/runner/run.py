@@ -20,7 +20,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ERROR_MIME, Interrupted, exit_code_for
 from swarmbook.base.extensions import extension
 from swarmbook.base.files import write_atomic
-from swarmbook.base.secrets import mask, mask_data, register_references, watch
+from swarmbook.base.secrets import mask, mask_data, register_references, watch_cluster_folder
 from swarmbook.base.shadows import shadowing_files
 from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model import states
@@ -31,7 +31,7 @@ from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, unkn
 from swarmbook.model.rundir import RunFolder
 from swarmbook.params.own import is_default, notebook_values
 from swarmbook.params.schema import phase_params
-from swarmbook.record.evidence import Evidence
+from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.notebooks import (
     PARAMETER_TAGS,
     count_steps,
@@ -57,7 +57,7 @@ _LOGIN_ERRORS = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_
 class _StepListener:
     """Listens to one notebook's execution, and reports its steps to the ledger and the console."""
 
-    def __init__(self, chapter: NotebookJob, console: Console, evidence: Evidence, folder: RunFolder) -> None:
+    def __init__(self, chapter: NotebookJob, console: Console, evidence: RunRecorder, folder: RunFolder) -> None:
         self.chapter, self.console, self.evidence, self.folder = chapter, console, evidence, folder
         self.title = ""
         self.titles: list[str | None] = []
@@ -110,7 +110,7 @@ def run_notebooks(
     cell_timeout_s: float | None = None,
     cwd: str | os.PathLike[str] | None = None,
     cluster: Path | None = None,
-    evidence: Evidence | None = None,
+    evidence: RunRecorder | None = None,
     plan: Plan | None = None,
     approvals: Sequence[Approval] = (),
     on_failure: LogCollector | None = None,
@@ -143,8 +143,8 @@ def run_notebooks(
     exempt_names_from_masking()
     register_references([chapter.parameters for chapter in chapters], Path(cwd) if cwd else None)
     if cluster is not None:
-        watch(cluster)
-    evidence = evidence if evidence is not None else Evidence(folder)
+        watch_cluster_folder(cluster)
+    evidence = evidence if evidence is not None else RunRecorder(folder)
     began = time.monotonic()
     records = [NotebookRecord(c.number, c.name, states.PENDING, notebook=c.notebook) for c in chapters]
     status, exit_code = states.COMPLETED, 0
@@ -158,7 +158,7 @@ def run_notebooks(
         with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up) as pool:
             if chapters:
                 pool.warm()  # the first kernel boots while the notebooks are read
-            evidence.began(
+            evidence.run_began(
                 chapters,
                 {
                     key: to_injectable(value)
@@ -167,14 +167,14 @@ def run_notebooks(
                     if key != "confirm"
                 },
             )
-            evidence.planned(plan, approvals)
+            evidence.record_plan(plan, approvals)
             console.run_started(
                 [(c.number, c.name) for c in chapters], sum(count_steps(c.path, c.own) for c in chapters)
             )
             for index, chapter in enumerate(chapters):
                 if stop.requested:
                     status, exit_code = states.INTERRUPTED, Interrupted.exit_code
-                    evidence.interrupted(stop.name)
+                    evidence.run_interrupted(stop.name)
                     break
                 records[index] = replace(records[index], status=states.RUNNING)
                 write_summary(result(states.RUNNING), console)
@@ -187,7 +187,7 @@ def run_notebooks(
                         records[index], code, folder, on_failure, lambda: stop.requested, console
                     )
                 if status == states.INTERRUPTED:
-                    evidence.interrupted(stop.name)
+                    evidence.run_interrupted(stop.name)
                 evidence.notebook_ended(records[index])
                 login_failed = (records[index].error or {}).get("code") in _LOGIN_ERRORS
                 if status == states.INTERRUPTED or (
@@ -200,12 +200,12 @@ def run_notebooks(
     return ended
 
 
-def seal_run(result: RunResult, evidence: Evidence, console: Console) -> None:
+def seal_run(result: RunResult, evidence: RunRecorder, console: Console) -> None:
     """Write the run's summary and report, and seal its folder."""
     write_summary(result, console)
     _write_reports(result.folder, console)  # write the reports before sealing, so that the signature covers them
     console.run_finished(result)
-    console.line(f"record: {evidence.ended(result)}", even_if_quiet=evidence.trouble is not None)
+    console.line(f"record: {evidence.run_ended(result)}", even_if_quiet=evidence.trouble is not None)
 
 
 def _write_reports(folder: Path, console: Console) -> None:
@@ -267,7 +267,7 @@ def _execute(
     pool: KernelPool,
     stop: StopSignals,
     cell_timeout_s: float | None,
-    evidence: Evidence,
+    evidence: RunRecorder,
 ) -> tuple[NotebookRecord, int]:
     from papermill import execute_notebook
     from papermill.exceptions import PapermillExecutionError

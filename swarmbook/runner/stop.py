@@ -37,7 +37,7 @@ class StopSignals:
             callback()
 
     @contextlib.contextmanager
-    def subscribed(self, callback: Callable[[], object]) -> Iterator[None]:
+    def on_stop(self, callback: Callable[[], object]) -> Iterator[None]:
         self._callbacks.append(callback)
         try:
             yield

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 
 #: The maximum output of a command in bytes, for both streams together. The longest output of a healthy node is less
 #: than a hundredth of this size.
@@ -41,7 +41,7 @@ class Sink(Protocol):
 
 
 @dataclass(frozen=True)
-class Flow:
+class CommandStreams:
     """A command's streamed input and output, of any size.
 
     Args:
@@ -110,7 +110,7 @@ def execute(
 ) -> Output:
     """Run a command on a newly opened paramiko session. fabric's own runner polls, which adds 9 ms per command.
 
-    ``sent``, ``sink`` and ``stall_s`` are as in :class:`Flow`. An exception from the sink ends the command.
+    ``sent``, ``sink`` and ``stall_s`` are as in :class:`CommandStreams`. An exception from the sink ends the command.
 
     Args:
         command: The command line for the remote login shell.
@@ -148,7 +148,7 @@ def execute(
 
 
 def _decode_output(data: bytearray) -> str:
-    return plain(data.decode(errors="replace"))
+    return sanitize_text(data.decode(errors="replace"))
 
 
 def read_chunks(file: Path) -> Iterator[bytes]:

@@ -38,7 +38,7 @@ class _SinkFile:
         return len(chunk)
 
 
-def decompressing(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
+def decompressing_sink(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
     """Return a sink that decompresses a node's :data:`COMPRESS` output into ``sink``.
 
     The caller must detect truncation from the data. If the input is corrupt, ``garbled`` is called with a message and

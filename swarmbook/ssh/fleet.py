@@ -65,7 +65,7 @@ class Fleet:
         chosen = [self.hosts[name] for name in (self.hosts if names is None else names)]
         return fan_out(work, {host.name: host for host in chosen}, MAX_CONCURRENT_HOSTS)
 
-    def leave_out(self, names: Iterable[str]) -> None:
+    def remove_hosts(self, names: Iterable[str]) -> None:
         """Close these hosts' connections and remove them from the fleet."""
         for name in names:
             if (host := self.hosts.pop(name, None)) is not None:

@@ -8,11 +8,11 @@ import socketserver
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from swarmbook.net.server import QuietServer, serving
+from swarmbook.net.server import QuietServer, serve_in_thread
 
 
 @contextlib.contextmanager
-def forwarded(open_channel: Callable[[], Any]) -> Iterator[int]:
+def forward_local_port(open_channel: Callable[[], Any]) -> Iterator[int]:
     """Listen on a free port of 127.0.0.1, yield the port, and relay each connection to a new channel.
 
     ``open_channel`` must return a socket-like object that supports recv, sendall, select and close.
@@ -27,7 +27,7 @@ def forwarded(open_channel: Callable[[], Any]) -> Iterator[int]:
         pass
 
     server = Server(("127.0.0.1", 0), Relay)
-    with serving(server):
+    with serve_in_thread(server):
         yield int(server.server_address[1])
 
 

@@ -59,13 +59,13 @@ class Frame:
         )
         return " ".join(map(shlex.quote, arguments))
 
-    def reader(self, *, data: bool = False) -> tuple[str, ...]:
+    def shell_arguments(self, *, data: bool = False) -> tuple[str, ...]:
         """Return the arguments of a shell that runs the script from its standard input; see :meth:`stdin_chunks`."""
         return ("sh", "-c", _RUN_FIRST_LINE if data else _RUN_STDIN, f"{self.mark}-end")
 
     @staticmethod
     def stdin_chunks(script: str, data: Iterable[bytes] | None = None) -> Iterator[bytes]:
-        """Yield the standard input for :meth:`reader`: the script, and then the chunks of its own input ``data``."""
+        """Yield the standard input for :meth:`shell_arguments`: the script, and then the chunks of its own input ``data``."""
         encoded = script.encode(errors="surrogateescape")
         if data is None:
             yield encoded

@@ -24,20 +24,20 @@ from swarmbook.base.translate import describe_error, translate_errors
 from swarmbook.base.wait import scaled
 from swarmbook.model.node import Endpoint, Identity, Jump, Node
 from swarmbook.model.transcript import Transcript
-from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, Flow, Output, OutputTooLarge, execute, read_chunks
+from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, CommandStreams, Output, OutputTooLarge, execute, read_chunks
 from swarmbook.ssh.commands import Script
-from swarmbook.ssh.forwarding import forwarded
+from swarmbook.ssh.forwarding import forward_local_port
 from swarmbook.ssh.framing import Frame, FrameFilter, LoginStage
 from swarmbook.ssh.identities import KeySequence
 from swarmbook.ssh.keys import is_forwarding_prohibited, load_pinned_keys
 from swarmbook.ssh.login_errors import (
-    cannot_become_root,
-    cannot_run_commands,
+    cannot_run_commands_error,
     describe_no_response,
-    forwarding_refused,
-    host_key_changed,
-    key_refused,
-    no_common_algorithms,
+    forwarding_refused_error,
+    host_key_changed_error,
+    key_refused_error,
+    no_common_algorithms_error,
+    sudo_error,
 )
 from swarmbook.ssh.probe import MOST_ANSWER, Probe
 from swarmbook.ssh.upload import receive_command
@@ -184,11 +184,11 @@ class Host:
             connection.open()
         except paramiko.BadHostKeyException as error:
             expected, actual = (f"{key.get_name()} {key.get_base64()}" for key in (error.expected_key, error.key))
-            raise host_key_changed(name, user, endpoint, expected, actual, self._cluster.known_hosts) from None
+            raise host_key_changed_error(name, user, endpoint, expected, actual, self._cluster.known_hosts) from None
         except paramiko.AuthenticationException as error:
             # paramiko keeps the server's banner even if the server has since closed the connection.
             banner = getattr(getattr(connection.client.get_transport(), "auth_handler", None), "banner", None) or b""
-            raise key_refused(
+            raise key_refused_error(
                 name,
                 user,
                 endpoint,
@@ -204,10 +204,10 @@ class Host:
                 code=Code.KEY_GONE,
             ) from None
         except paramiko.ssh_exception.IncompatiblePeer as error:
-            raise no_common_algorithms(name, user, endpoint, str(error)) from None
+            raise no_common_algorithms_error(name, user, endpoint, str(error)) from None
         except (OSError, EOFError, paramiko.SSHException) as error:
             if gateway is not None and is_forwarding_prohibited(error):
-                raise forwarding_refused(
+                raise forwarding_refused_error(
                     f"{self.name}'s jump host", gateway.user, Endpoint(gateway.host, gateway.port), str(error)
                 ) from None
             if "not found in known_hosts" in str(error):
@@ -243,7 +243,7 @@ class Host:
         timeout_s: float | None = None,
         quiet: bool = False,
         most: int = MAX_OUTPUT_BYTES,
-        flow: Flow | None = None,
+        flow: CommandStreams | None = None,
         root: bool | None = None,
     ) -> Output:
         """Run a shell command.
@@ -267,7 +267,7 @@ class Host:
         self._refuse_changes()
         limit_s = timeout_s or self.timeout_s
         return self._run(
-            command, check=check, timeout_s=limit_s, quiet=quiet, most=most, flow=flow or Flow(), root=root
+            command, check=check, timeout_s=limit_s, quiet=quiet, most=most, flow=flow or CommandStreams(), root=root
         )
 
     @property
@@ -286,12 +286,12 @@ class Host:
         timeout_s: float,
         quiet: bool,
         most: int = MAX_OUTPUT_BYTES,
-        flow: Flow = Flow(),  # noqa: B008 - frozen
+        flow: CommandStreams = CommandStreams(),  # noqa: B008 - frozen
         root: bool | None = None,
     ) -> Output:
         started = time.monotonic()
         frame = Frame()
-        bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *frame.reader(data=flow.sent is not None))
+        bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *frame.shell_arguments(data=flow.sent is not None))
         output_filter = FrameFilter(frame, flow.sink) if flow.sink else None
         stage = LoginStage.ROOT
         progress = contextlib.nullcontext() if quiet else doing(self.name, command)
@@ -328,7 +328,7 @@ class Host:
             ) from None
         seconds = time.monotonic() - started
         if stage is not LoginStage.ROOT and output.exit != _NO_EXIT_STATUS:
-            login_error = cannot_run_commands if stage is LoginStage.NOTHING_RAN else cannot_become_root
+            login_error = cannot_run_commands_error if stage is LoginStage.NOTHING_RAN else sudo_error
             raise login_error(self.name, self.node.user, self.node.ssh, output)
         if not quiet:
             self._transcript.record(self.name, command, output.exit, seconds, output.stderr or output.stdout)
@@ -394,7 +394,7 @@ class Host:
             receive_command({path: (size, mode)}),
             timeout_s=self.timeout_s + size / _MIN_UPLOAD_RATE,
             quiet=False,
-            flow=Flow(chunks),
+            flow=CommandStreams(chunks),
         )
 
     def forwarding_error(self, address: str, port: int) -> str:
@@ -428,7 +428,7 @@ class Host:
                 "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
             )
 
-        with forwarded(open_channel) as local:
+        with forward_local_port(open_channel) as local:
             yield local
 
     @contextlib.contextmanager
@@ -443,7 +443,7 @@ class Host:
             while not banner.endswith(frame.start_marker):
                 byte = channel.recv(1)
                 if not byte or len(banner) > MOST_ANSWER:
-                    raise cannot_become_root(
+                    raise sudo_error(
                         self.name, self.node.user, self.node.ssh, Output(1, "", "the command did not start")
                     )
                 banner += byte

@@ -15,7 +15,7 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import many, shell_quoted
+from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.base.translate import describe_error, is_external
 from swarmbook.model.node import Identity
 from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
@@ -182,7 +182,7 @@ class KeySequence:
                 "the key is no longer loaded in the SSH agent",
                 identity.agent,
                 wanted=describe_identity(identity),
-                seen=f"the agent has only {many(len(agents[identity.agent]), 'other key')}",
+                seen=f"the agent has only {format_count(len(agents[identity.agent]), 'other key')}",
                 next=f"load the key with ssh-add FILE, and check that ssh-add -l lists {shell_quoted(sha256_fingerprint(identity.public))}",
             )
         return key

@@ -17,7 +17,7 @@ from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.text import shell_quoted
 from swarmbook.base.translate import is_external
 from swarmbook.model.node import Endpoint, known_name
-from swarmbook.ssh.login_errors import describe_no_response, forwarding_refused
+from swarmbook.ssh.login_errors import describe_no_response, forwarding_refused_error
 
 #: The messages with which OpenSSH's server temporarily refuses a client, if it sends any (``sshd.c``).
 _TEMPORARY_REFUSALS = (b"Not allowed at this time", b"Exceeded MaxStartups")
@@ -172,7 +172,7 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
         if not is_external(error):
             raise
         if by is not None and is_forwarding_prohibited(error):
-            raise forwarding_refused(
+            raise forwarding_refused_error(
                 "the jump host", by.get_username(), Endpoint(*by.getpeername()[:2]), str(error)
             ) from None
         raise _no_host_key_error(endpoint, timeout_s, error) from None

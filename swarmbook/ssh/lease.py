@@ -60,7 +60,7 @@ class Lease:
         path = f"{_FOLDER}/swarmbook-{cluster}.lease"
         script = sh(_LEASE_SCRIPT, file=path, note=f"{path}.holder", holder=f"{folder} {holder}", silence=silence_s)
         frame = Frame()
-        command = frame.command(host.node.user, *frame.reader(data=True))
+        command = frame.command(host.node.user, *frame.shell_arguments(data=True))
         connection = host.connection()
         try:
             self._channel = connection.transport.open_session(timeout=_RESPONSE_TIMEOUT_S)

@@ -40,7 +40,7 @@ def with_openssh_defaults(settings: RouteSettings) -> RouteSettings:
     )
 
 
-class ListedHost(Host):
+class StandaloneHost(Host):
     """A host outside any cluster. Its host key is pinned at the first connection."""
 
     as_root = False
@@ -66,7 +66,7 @@ class ListedHost(Host):
             jump, transport = self.node.jump, None
             if self._route.jump is not None and jump is None:
                 name = f"{self.name}'s jump host"
-                via = ListedHost(name, self._route.jump, self._cluster, self._transcript, timeout_s=self.timeout_s)
+                via = StandaloneHost(name, self._route.jump, self._cluster, self._transcript, timeout_s=self.timeout_s)
                 transport = stack.enter_context(contextlib.closing(via)).connection().transport
                 jump = Jump(via.node.ssh, via.node.host_key, via.node.user, via.identity, via.node.jump)
             try:

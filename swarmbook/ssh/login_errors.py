@@ -34,7 +34,7 @@ def is_booting(banner: str) -> bool:
     return bool(_BOOTING_OR_STOPPING.search(banner))
 
 
-def key_refused(
+def key_refused_error(
     name: str, user: str, endpoint: Endpoint, keys: KeySequence, banner: str, allowed: str
 ) -> SwarmbookError:
     """Build the error for a login that sshd rejected. ``allowed`` lists the server's login methods, if known."""
@@ -78,7 +78,7 @@ def key_refused(
     )
 
 
-def host_key_changed(
+def host_key_changed_error(
     name: str, user: str, endpoint: Endpoint, expected: str, actual: str, known_hosts: Path
 ) -> HostKeyMismatch:
     """Build the error for a host whose key has changed."""
@@ -94,7 +94,7 @@ def host_key_changed(
     )
 
 
-def no_common_algorithms(name: str, user: str, endpoint: Endpoint, actual: str) -> LoginRefused:
+def no_common_algorithms_error(name: str, user: str, endpoint: Endpoint, actual: str) -> LoginRefused:
     """Build the error for a server that supports none of the client's algorithms."""
     return LoginRefused(
         f"{name} and this computer have no SSH algorithms in common",
@@ -120,7 +120,7 @@ def describe_no_response(error: Exception) -> str:
     return message
 
 
-def cannot_run_commands(name: str, user: str, endpoint: Endpoint, output: Output) -> LoginRefused:
+def cannot_run_commands_error(name: str, user: str, endpoint: Endpoint, output: Output) -> LoginRefused:
     """Build the error for a successful login that did not run the command, given the login's output."""
     message = _excerpt(output.stdout, output.stderr)
     reproduce = f"to reproduce the problem: swarmbook ssh {name}"
@@ -151,7 +151,7 @@ def cannot_run_commands(name: str, user: str, endpoint: Endpoint, output: Output
     )
 
 
-def cannot_become_root(name: str, user: str, endpoint: Endpoint, output: Output) -> WorldError:
+def sudo_error(name: str, user: str, endpoint: Endpoint, output: Output) -> WorldError:
     """Build the error for a user who can run commands but cannot become root."""
     return WorldError(
         f"{user} cannot use sudo on {name} without a password",
@@ -163,7 +163,7 @@ def cannot_become_root(name: str, user: str, endpoint: Endpoint, output: Output)
     )
 
 
-def forwarding_refused(name: str, user: str, endpoint: Endpoint, actual: str) -> LoginRefused:
+def forwarding_refused_error(name: str, user: str, endpoint: Endpoint, actual: str) -> LoginRefused:
     """Build the error for an SSH server that refuses port forwarding."""
     return LoginRefused(
         f"the SSH server of {name} does not allow port forwarding",

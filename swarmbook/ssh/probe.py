@@ -20,7 +20,7 @@ from typing import Generic, TypeVar
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.ssh.commands import Script
 
 __all__ = [
@@ -200,7 +200,7 @@ def word(text: str) -> str:
 
 def line(text: str) -> str:
     """Sanitize text that is only displayed: reduce it to one line and truncate it."""
-    return " ".join(plain(text).split())[:_MAX_LINE_LENGTH]
+    return " ".join(sanitize_text(text).split())[:_MAX_LINE_LENGTH]
 
 
 def device(text: str) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
-from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, lines, sh
 
 if TYPE_CHECKING:
@@ -44,4 +44,4 @@ def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:
     ``files`` maps each path to its content and mode. The content is not logged.
     """
     sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
-    host.run(receive_command(sizes), flow=Flow([content for content, _ in files.values()]))
+    host.run(receive_command(sizes), flow=CommandStreams([content for content, _ in files.values()]))

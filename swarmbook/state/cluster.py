@@ -303,7 +303,7 @@ class Cluster:
             private = (staging / path).stat().st_mode & 0o077 == 0
             (write_private if private else write_atomic)(target, content)
 
-    def record_generated(self) -> None:
+    def record_irreplaceable_files(self) -> None:
         """Record the CAs and secrets whose loss would cause an outage, for :meth:`refuse_missing_secrets`."""
         existing = sorted(
             str(file.relative_to(self.folder)) for each in _IRREPLACEABLE_FILES for file in self.folder.glob(each)
@@ -330,7 +330,7 @@ class Cluster:
 
     def register_secrets(self) -> None:
         """Register the folder's secrets and private keys for redaction, including those created later."""
-        secrets.watch(self.folder)
+        secrets.watch_cluster_folder(self.folder)
 
     def remove(self) -> None:
         """Remove the folder with everything in it."""

@@ -42,7 +42,7 @@ _PARAMETERS_TO_RESET = re.compile(
 
 
 @dataclass(frozen=True)
-class Kit:
+class RecoveryKit:
     """The contents of a recovery kit.
 
     Args:
@@ -53,11 +53,11 @@ class Kit:
     parameters: Mapping[str, Any]
     files: Mapping[str, bytes] = field(repr=False)
 
-    def for_new_cluster(self, name: str) -> Kit:
+    def for_new_cluster(self, name: str) -> RecoveryKit:
         """Return the subset of this kit that is needed to build and restore a new cluster with another name."""
         kept = {key: value for key, value in self.parameters.items() if not _PARAMETERS_TO_RESET.fullmatch(key)}
         files = {path: content for path, content in self.files.items() if _FILES_FOR_NEW_CLUSTER.fullmatch(path)}
-        return Kit({**kept, "cluster": name}, files)
+        return RecoveryKit({**kept, "cluster": name}, files)
 
     def resolved_parameters(self, cluster: Cluster) -> dict[str, Any]:
         """Return the parameters, with references to the files that :meth:`unpack` writes."""
@@ -141,7 +141,7 @@ def is_exported(cluster: Cluster) -> bool:
     return file.exists() and file.read_text("utf-8") == _digest(cluster)
 
 
-def read_kit(file: Path, identity: Path) -> Kit:
+def read_kit(file: Path, identity: Path) -> RecoveryKit:
     """Decrypt a kit.
 
     Raises:
@@ -159,7 +159,9 @@ def read_kit(file: Path, identity: Path) -> Kit:
         for path in map(PurePosixPath, files):
             if path.parts[0] not in ("cluster", "notebooks") or ".." in path.parts or "//" in str(path):
                 raise ValueError(f"unexpected file: {path}")
-        return Kit(dict(manifest["parameters"]), {str(PurePosixPath(path)): content for path, content in files.items()})
+        return RecoveryKit(
+            dict(manifest["parameters"]), {str(PurePosixPath(path)): content for path, content in files.items()}
+        )
     except (tarfile.TarError, LookupError, ValueError, TypeError) as error:
         raise UsageError(
             "the file is not a recovery kit",

@@ -75,7 +75,7 @@ def percentile(values: Sequence[float], percent: float) -> float:
     return ordered[max(0, math.ceil(len(ordered) * percent / 100) - 1)] if ordered else 0.0
 
 
-def gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S) -> list[tuple[float, float]]:
+def commit_gaps(commits: Iterable[Commit], seconds: float, longer_s: float = MIN_GAP_S) -> list[tuple[float, float]]:
     """List the (start, end) of each period longer than ``longer_s`` without a commit.
 
     The periods before the first commit and after the last commit count too.
@@ -93,11 +93,11 @@ def writer_changes(connections: Iterable[tuple[float, str]]) -> tuple[tuple[floa
     return tuple(changes)
 
 
-def figures(counters: Counters) -> Figures:
+def compute_figures(counters: Counters) -> Figures:
     """Compute the figures from a run's counters."""
     latencies = [commit.latency_s for commit in counters.commits]
     within = sum(commit.elapsed_s < counters.seconds for commit in counters.commits)
-    pauses = gaps(counters.commits, counters.seconds, 0.0)
+    pauses = commit_gaps(counters.commits, counters.seconds, 0.0)
     begin, end = max(pauses, key=lambda gap: gap[1] - gap[0], default=(0.0, 0.0))
     return Figures(
         counters.seconds,

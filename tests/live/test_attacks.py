@@ -29,10 +29,10 @@ from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.components.firewall.nftables import FirewallState
 from swarmbook.model.checks import Check
-from swarmbook.net.tls import NamedAdapter, NamedContext
+from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.params import Params
 from swarmbook.phases.firewalls import apply, step
-from swarmbook.phases.firewalls.step import Build, DesiredFirewalls
+from swarmbook.phases.firewalls.step import ConfigureFirewalls, DesiredFirewalls
 from swarmbook.ssh import hosts
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.cluster import Cluster
@@ -382,7 +382,7 @@ def test_a_run_recovers_from_a_lost_consul_bootstrap_token(lab: Lab) -> None:
     everything = {"Policies": [{"Name": "global-management"}], "Description": "Bootstrap Token (Global Management)"}
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
-        session.mount("https://", NamedAdapter(NamedContext.of("a1", lab.ca("consul").read_bytes())))
+        session.mount("https://", FixedHostnameAdapter(FixedHostnameContext.of("a1", lab.ca("consul").read_bytes())))
         api = f"https://{lab.address_of('a1', 8501)}/v1/acl"
         ours = {"X-Consul-Token": lab.secret("consul-management-token")}
         accessor = session.get(f"{api}/token/self", headers=ours, timeout=60).json()["AccessorID"]
@@ -429,7 +429,7 @@ def consul_of(lab: Lab, token: str) -> Iterator[Callable[[str], requests.Respons
     """Yield a function that sends requests with this token to the first node's Consul agent."""
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
-        session.mount("https://", NamedAdapter(NamedContext.of("a1", lab.ca("consul").read_bytes())))
+        session.mount("https://", FixedHostnameAdapter(FixedHostnameContext.of("a1", lab.ca("consul").read_bytes())))
         session.headers["X-Consul-Token"] = token
         yield lambda path: session.get(f"https://{lab.address_of('a1', 8501)}/v1/{path}", timeout=60)
 
@@ -538,7 +538,7 @@ def test_an_anonymous_consul_client_can_only_resolve_names(lab: Lab) -> None:
     lab.ensure_built()
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(lab.ca("consul"))
-        session.mount("https://", NamedAdapter(NamedContext.of("a1", lab.ca("consul").read_bytes())))
+        session.mount("https://", FixedHostnameAdapter(FixedHostnameContext.of("a1", lab.ca("consul").read_bytes())))
         api = f"https://{lab.address_of('a1', 8501)}/v1"
         for path in (
             "agent/self",
@@ -597,7 +597,7 @@ def test_a_firewall_that_blocks_ssh_is_rolled_back_automatically(lab: Lab, monke
     book = Book("03", params, cluster=Cluster(lab.name, lab.home))
     shut: dict[str, list[str]] = {}
 
-    class BuildBlockingSsh(Build):
+    class BuildBlockingSsh(ConfigureFirewalls):
         def want(self, book: Book, seen: Mapping[str, FirewallState]) -> DesiredFirewalls:
             right = super().want(book, seen)
             rules = right.rules["a3"].replace("accept;\n", "accept;\n    tcp dport { 22 } drop\n", 1)

@@ -28,7 +28,7 @@ import yaml
 
 from swarmbook.model.ledger import read_run
 from swarmbook.model.phases import step_title
-from swarmbook.net.tls import NamedAdapter, NamedContext
+from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.state.cluster import Cluster
 
 from .conftest import ADMIN, COMMAND_S, Lab, Watch, program, until
@@ -452,7 +452,9 @@ def test_the_consul_api_requires_a_token_and_a_valid_certificate(lab: Lab) -> No
         session.trust_env, session.verify = False, str(lab.ca("consul"))
         token = {"X-Consul-Token": lab.secret("consul-management-token")}
         for node in NODES:
-            session.mount("https://", NamedAdapter(NamedContext.of(node, lab.ca("consul").read_bytes())))
+            session.mount(
+                "https://", FixedHostnameAdapter(FixedHostnameContext.of(node, lab.ca("consul").read_bytes()))
+            )
             api = f"https://{lab.address_of(node, CONSUL)}/v1"
             members = session.get(f"{api}/agent/members", headers=token, timeout=60).json()
             assert sorted((member["Name"], member["Status"]) for member in members) == [(name, 1) for name in NODES]
@@ -470,7 +472,7 @@ def test_the_consul_api_requires_a_token_and_a_valid_certificate(lab: Lab) -> No
                 f"{api}/health/service/galera", params={"passing": "1"}, headers=token, timeout=60
             ).json()
             assert len(healthy) == 3, healthy
-        other = NamedAdapter(NamedContext.of("sw1", lab.ca("consul").read_bytes()))
+        other = FixedHostnameAdapter(FixedHostnameContext.of("sw1", lab.ca("consul").read_bytes()))
         session.mount("https://", other)
         with pytest.raises(requests.exceptions.SSLError):  # the certificate of sw2 does not name sw1
             session.get(f"https://{lab.address_of('sw2', CONSUL)}/v1/agent/members", headers=token, timeout=60)

@@ -36,7 +36,7 @@ def release(docker_engine):
         labels = {RECIPE: recipe.hash, CONSUL_VERSION: version}
         image, _ = docker_engine.images.build(fileobj=context, custom_context=True, labels=labels, rm=True)
         built.append(image.id)
-        tag = f"{recipe.tag}-{engine.image_content(image.id)[:12]}"
+        tag = f"{recipe.tag}-{engine.image_layers_hash(image.id)[:12]}"
         image.tag(*tag.rsplit(":", 1))
         return version, tag
 

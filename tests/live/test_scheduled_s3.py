@@ -15,7 +15,7 @@ import botocore.exceptions
 import pytest
 
 from swarmbook.base.secrets import Secret
-from swarmbook.components.backup.append_only import APPEND_ONLY, protection
+from swarmbook.components.backup.append_only import APPEND_ONLY, protection_status
 from swarmbook.components.backup.restic import Restic
 
 from .conftest import free_ports, until
@@ -77,7 +77,7 @@ def s3(docker_engine, tmp_path_factory):
     ],
 )
 def test_only_a_restricted_login_to_a_versioned_bucket_counts_as_append_only(s3, bucket, name, result):
-    assert result in protection(f"s3:{s3.url}/{bucket}/lab", f"{name}:{KEYS[name]}", 60)
+    assert result in protection_status(f"s3:{s3.url}/{bucket}/lab", f"{name}:{KEYS[name]}", 60)
 
 
 @pytest.mark.parametrize(("options", "result"), [(["--append-only"], APPEND_ONLY), ([], "not forbidden")])
@@ -89,7 +89,7 @@ def test_only_an_append_only_rest_server_counts_as_append_only(tmp_path, options
         port,
         tmp_path / "log",
     ):
-        assert result in protection(f"rest:http://127.0.0.1:{port}/lab/", "nodes:unused", 60)
+        assert result in protection_status(f"rest:http://127.0.0.1:{port}/lab/", "nodes:unused", 60)
 
 
 def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):

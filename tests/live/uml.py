@@ -23,7 +23,7 @@ from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
-from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, Flow
+from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, CommandStreams
 from swarmbook.ssh.hosts import Host, Output
 from swarmbook.state.cluster import Cluster
 
@@ -253,11 +253,11 @@ class Machine(Host):
         timeout_s: float = 60,
         quiet: bool = False,
         most: int = MAX_OUTPUT_BYTES,
-        flow: Flow = Flow(),  # noqa: B008 - frozen
+        flow: CommandStreams = CommandStreams(),  # noqa: B008 - frozen
         root: bool | None = None,
     ) -> Output:
         """Run a command through the shared folder. All of a host's commands and probes use this method."""
-        assert flow == Flow(), "file transfers are not supported"
+        assert flow == CommandStreams(), "file transfers are not supported"
         self.before(command)
         name = self._enqueue(command)
         began = time.monotonic()
@@ -311,7 +311,7 @@ class _OneMachine:
         """Yield no hosts, because the machine has no SSH session."""
         return iter(())
 
-    def leave_out(self, names: Iterable[str]) -> None:
+    def remove_hosts(self, names: Iterable[str]) -> None:
         """Do nothing, because the machine is always reachable."""
 
     def close(self) -> None:

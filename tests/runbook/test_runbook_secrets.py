@@ -14,8 +14,8 @@ from swarmbook.base import secrets
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.results import NotebookJob
 from swarmbook.record.audit import audit
-from swarmbook.record.evidence import Evidence
-from swarmbook.record.signing import Signing
+from swarmbook.record.evidence import RunRecorder
+from swarmbook.record.signing import SigningKey
 from swarmbook.runner.console import Console
 from swarmbook.runner.run import run_notebooks
 from swarmbook.state.cluster import Cluster
@@ -166,7 +166,7 @@ def test_a_legacy_secret_that_equals_a_built_in_name_does_not_corrupt_the_record
         console=Console(stream),
         cwd=tmp_path,
         cluster=cluster.folder,
-        evidence=Evidence(folder, cluster, Signing(cluster)),
+        evidence=RunRecorder(folder, cluster, SigningKey(cluster)),
     )
     assert result.status == "completed", stream.getvalue()
     assert "07 bootstrap_galera" in stream.getvalue()

@@ -29,8 +29,8 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases import planner
 from swarmbook.providers.lab import provider
-from swarmbook.record.evidence import Evidence
-from swarmbook.record.signing import Signing
+from swarmbook.record.evidence import RunRecorder
+from swarmbook.record.signing import SigningKey
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
@@ -151,7 +151,7 @@ def recorded(
     parameters: Mapping[str, Any] | None = None,
     steps: int = 1,
     status: str = "completed",
-    signing: Signing | None = None,
+    signing: SigningKey | None = None,
 ) -> Path:
     """Write a run folder as `swarmbook run` would, without a kernel.
 
@@ -159,12 +159,12 @@ def recorded(
     """
     folder = cluster.root / "runs" / cluster.name / name
     folder.mkdir(parents=True)
-    evidence, ledger = Evidence(folder, cluster, signing), Ledger(folder)
+    evidence, ledger = RunRecorder(folder, cluster, signing), Ledger(folder)
     chapters = [
         NotebookJob(cluster.root / "none.ipynb", {}, "02", "post_provision"),
         NotebookJob(cluster.root / "none.ipynb", {}, "05", "verify_swarm"),
     ]
-    evidence.began(chapters, parameters or {"nodes": ["sw1", "sw2"], "mariadb_password": "generate"})
+    evidence.run_began(chapters, parameters or {"nodes": ["sw1", "sw2"], "mariadb_password": "generate"})
     records = []
     for chapter in chapters:
         if records and status != "completed":
@@ -196,7 +196,7 @@ def recorded(
         evidence.notebook_ended(records[-1])
     result = RunResult(folder, status, 0 if status == "completed" else 1, 2.0, tuple(records))
     (folder / "summary.json").write_text(json.dumps(result.to_json()))
-    evidence.ended(result)
+    evidence.run_ended(result)
     return folder
 
 

@@ -30,8 +30,8 @@ from swarmbook.params import load_params
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.run import Result, run_drill
 from swarmbook.phases.drill.step import result_checks
-from tools.drills.page import page, rows
-from tools.lab import ROOT, Failed, columns, interrupt, machine, new_lab
+from tools.drills.page import render_page, result_rows
+from tools.lab import ROOT, Failed, columns, describe_machine, interrupt, new_lab
 
 _ENDPOINT = {
     "with_endpoint": True,
@@ -63,14 +63,14 @@ def _saved_results(first: int) -> tuple[list[Result], dict[str, Any]]:
 
 def _write(out: Path, results: Sequence[Result], notes: Mapping[str, Any], docs: bool) -> None:
     date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
-    about = {**machine(), **notes}
+    about = {**describe_machine(), **notes}
     text = (
         json.dumps({"date": date, "machine": about, "drills": [asdict(result) for result in results]}, indent=1) + "\n"
     )
     write_atomic(out / "drills.json", text)
     if docs:
         write_atomic(ROOT / "docs" / "drills.json", text)
-        write_atomic(ROOT / "docs" / "failure-behaviour.md", page(results, about, date))
+        write_atomic(ROOT / "docs" / "failure-behaviour.md", render_page(results, about, date))
 
 
 def _problems(result: Result) -> list[str]:
@@ -123,7 +123,7 @@ def main(arguments: Sequence[str]) -> int:
         return getattr(error, "exit_code", 1)
     except KeyboardInterrupt:
         return 130
-    print(columns(rows(results)))
+    print(columns(result_rows(results)))
     problems = [f"{result.fault}, seed {result.seed}: {each}\n" for result in results for each in _problems(result)]
     sys.stderr.writelines(problems)
     return 1 if problems else 0

@@ -46,7 +46,7 @@ Recovery is automatic, except as noted under **Action**.
 """
 
 
-def rows(results: Sequence[Result]) -> list[list[str]]:
+def result_rows(results: Sequence[Result]) -> list[list[str]]:
     """Return the results table: a header, and one row per fault."""
     table_rows = [
         [
@@ -82,9 +82,9 @@ def _format_seconds(values: Sequence[float | None]) -> str:
     return (f"{median:.1f} s" if len(values) == 1 else f"{median:.1f} / {worst:.1f} s") + never
 
 
-def page(results: Sequence[Result], machine: Mapping[str, Any], date: str) -> str:
+def render_page(results: Sequence[Result], machine: Mapping[str, Any], date: str) -> str:
     """Render the page from all drills' results, the machine's description and the date."""
-    table = rows(results)
+    table = result_rows(results)
     seeds = len({run.seed for run in results})
     unmeasured = [fault.description for name, fault in FAULTS.items() if name not in {run.fault for run in results}]
     load_note = "; other processes were running during some measurements" if "beside" in machine else ""

@@ -6,9 +6,9 @@ import itertools
 import random
 from dataclasses import dataclass, field
 
-from swarmbook.agent.election import MemberId, Memory, Row
-from swarmbook.agent.history import Condition, Data, Fork, Position
-from swarmbook.agent.startup import Orders, Report, State, View
+from swarmbook.agent.election import ElectionRow, ElectionState, MemberId
+from swarmbook.agent.history import DatadirCondition, DatadirState, Fork, Position
+from swarmbook.agent.startup import Report, StartupOrders, State, View
 
 
 class Violation(Exception):
@@ -40,17 +40,17 @@ class Member:
     uuid: str = "history-0"
     log: list[int] = field(default_factory=list)
     synced_length: int = 0  # the number of log entries that survive a power cut
-    condition: Condition = Condition.SOUND
+    condition: DatadirCondition = DatadirCondition.SOUND
     outvoted: bool = False
     position_before_transfer: Position | None = None
     forks: tuple[Fork, ...] = ()
     saved_view: Group | None = None  # only the rules of release 0.1.0 read this field
-    orders: Orders = field(default_factory=Orders)
+    orders: StartupOrders = field(default_factory=StartupOrders)
     # In memory
     state: State | None = None  # None while its container is down
     unreadable: bool = False  # its supervisor failed to read the position
     ticket: str = ""
-    data: Data = field(default_factory=Data)
+    data: DatadirState = field(default_factory=DatadirState)
     history: str = ""
     view: View = ()
     group: Group | None = None
@@ -59,7 +59,7 @@ class Member:
     peer_reports: list[Report] = field(default_factory=list)
     last_decision: tuple[object, float] = (None, 0.0)
     read_only: bool = True
-    memory: Memory = field(default_factory=Memory)
+    memory: ElectionState = field(default_factory=ElectionState)
     causal_view: Group | None = None  # the view in which its agent last made a causal read
     agent_hung_at: float | None = None
     # Set while a blocked handover keeps the member out of HAProxy.
@@ -84,7 +84,7 @@ class Galera:
         self.ids = itertools.count(1)
         self.acknowledged: set[int] = set()
         self.abandoned_commits: set[int] = set()
-        self.rows: dict[int, Row] = {}  # the new election row, by the transaction that writes it
+        self.rows: dict[int, ElectionRow] = {}  # the new election row, by the transaction that writes it
 
     def begin(self) -> None:
         """Start with all members serving, and the first one as the writer."""
@@ -92,14 +92,14 @@ class Galera:
             each.state, each.ticket = State.PRIMARY, f"first-{each.name}"
         first = self.members[0]
         self._install_view(first.uuid, [], self.members)
-        self.commit(first, Row(1, MemberId(first.ticket, first.name)))
+        self.commit(first, ElectionRow(1, MemberId(first.ticket, first.name)))
         first.read_only = False
 
-    def row(self, log: list[int]) -> Row:
+    def row(self, log: list[int]) -> ElectionRow:
         """Return the election's row after some transactions."""
-        return next((self.rows[each] for each in reversed(log) if each in self.rows), Row(0, MemberId("", "")))
+        return next((self.rows[each] for each in reversed(log) if each in self.rows), ElectionRow(0, MemberId("", "")))
 
-    def commit(self, origin: Member, row: Row | None = None) -> bool:
+    def commit(self, origin: Member, row: ElectionRow | None = None) -> bool:
         """Commit a client's transaction or a change of the election row.
 
         The other members receive it but do not apply it yet.
@@ -128,7 +128,7 @@ class Galera:
             self.apply(origin)
             origin.log[-1] = next(self.ids)
             self.abandoned_commits.add(origin.log[-1])
-            origin.condition, origin.outvoted = Condition.UNSAFE, True
+            origin.condition, origin.outvoted = DatadirCondition.UNSAFE, True
             self.stop(origin)
 
     def _replicate(self, group: Group) -> int:
@@ -148,10 +148,10 @@ class Galera:
     def crash(self, member: Member, *, during_ddl: bool = False) -> None:
         """Crash a member, which loses all state that is not on its disk."""
         if during_ddl and member.state is State.PRIMARY:
-            member.condition = Condition.UNSAFE
+            member.condition = DatadirCondition.UNSAFE
         del member.log[member.synced_length :]
         member.state, member.group, member.queue, member.transfer, member.peer_reports = None, None, [], "", []
-        member.read_only, member.memory, member.view, member.history = True, Memory(), (), ""
+        member.read_only, member.memory, member.view, member.history = True, ElectionState(), (), ""
         member.unreadable = member.long_statement = member.read_lock = False
         member.agent_hung_at = member.fence_fails_at = member.stall = None
 
@@ -199,10 +199,15 @@ class Galera:
         resuming = [each for each in self.members if each.state is State.RESUMING and each.view == member.view]
         if len(resuming) < len(member.view) or any(each.partition != member.partition for each in resuming):
             return
-        best = max((each for each in resuming if each.condition is Condition.SOUND), key=lambda each: len(each.log))
+        best = max(
+            (each for each in resuming if each.condition is DatadirCondition.SOUND), key=lambda each: len(each.log)
+        )
         for each in resuming:
             each.view = ()
-            equal = each.condition is Condition.SOUND and (each.uuid, len(each.log)) == (best.uuid, len(best.log))
+            equal = each.condition is DatadirCondition.SOUND and (each.uuid, len(each.log)) == (
+                best.uuid,
+                len(best.log),
+            )
             each.state = State.PRIMARY if equal else State.JOINING
         self._install_view(best.uuid, best.log, resuming)
 
@@ -245,13 +250,17 @@ class Galera:
         stage = member.transfer
         if stage in ("", "running"):
             compatible = (
-                member.condition is Condition.SOUND and member.uuid == group.uuid and len(member.log) <= len(group.log)
+                member.condition is DatadirCondition.SOUND
+                and member.uuid == group.uuid
+                and len(member.log) <= len(group.log)
             )
             cached = compatible and self.rng.random() < 0.7
             if stage == "running" and cached:
                 member.transfer, member.queue = "ist", group.log[len(member.log) :]
                 return
-            member.condition = Condition.NONE if member.condition is Condition.NONE else Condition.UNSAFE
+            member.condition = (
+                DatadirCondition.NONE if member.condition is DatadirCondition.NONE else DatadirCondition.UNSAFE
+            )
             member.transfer = "ist requested" if cached else "sst requested"
             if stage == "running":  # a running server cannot receive a full state transfer
                 self.crash(member)
@@ -259,15 +268,19 @@ class Galera:
         donor = next(each for each in group.members if each.state is State.PRIMARY)
         self.apply(donor)
         if stage == "ist requested":
-            member.condition, member.transfer, member.queue = Condition.SOUND, "ist", group.log[len(member.log) :]
+            member.condition, member.transfer, member.queue = (
+                DatadirCondition.SOUND,
+                "ist",
+                group.log[len(member.log) :],
+            )
         elif stage == "sst requested":
             if lost := (self.acknowledged | self.abandoned_commits) & set(member.log) - set(group.log):
                 raise Violation(f"a state transfer overwrites the commits {sorted(lost)} on {member.name}")
-            member.condition, member.transfer, member.log, member.synced_length = Condition.NONE, "sst", [], 0
+            member.condition, member.transfer, member.log, member.synced_length = DatadirCondition.NONE, "sst", [], 0
         else:
             if stage == "sst":
                 member.condition, member.uuid, member.log, member.queue = (
-                    Condition.SOUND,
+                    DatadirCondition.SOUND,
                     group.uuid,
                     list(group.log),
                     [],

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from swarmbook.agent.election import Row
-from swarmbook.agent.history import Condition
+from swarmbook.agent.election import ElectionRow
+from swarmbook.agent.history import DatadirCondition
 from swarmbook.agent.startup import Action, Decision, Report, State
 from tools.simulator.galera import Member
 from tools.simulator.schedule import Schedule, current_rules
@@ -19,7 +19,7 @@ def _last_view(member: Member, decision: Decision) -> list[Member]:
     waits = member.state is State.WAITING and decision.action is Action.WAIT and not member.orders.hold
     return (
         list(member.saved_view.members)
-        if waits and member.saved_view and member.data.condition is Condition.SOUND
+        if waits and member.saved_view and member.data.condition is DatadirCondition.SOUND
         else []
     )
 
@@ -66,5 +66,5 @@ class ScheduleWithoutAgentWatchdog(Schedule):
 class ScheduleWithEndlessHandovers(Schedule):
     """The behaviour of release 0.2.0: after a failed fence, the agent starts the same handover again."""
 
-    def _withdraw_handover(self, member: Member, row: Row) -> None:
+    def _withdraw_handover(self, member: Member, row: ElectionRow) -> None:
         pass

@@ -8,10 +8,10 @@ from dataclasses import replace
 
 from swarmbook.agent import election, stalls, startup
 from swarmbook.agent.client import LOCK_TIMEOUT_S
-from swarmbook.agent.election import MemberId, Observation, Row
-from swarmbook.agent.history import Condition, Data, Position
+from swarmbook.agent.election import ElectionRow, MemberId, Observation
+from swarmbook.agent.history import DatadirCondition, DatadirState, Position
 from swarmbook.agent.peers import TIMEOUT_S
-from swarmbook.agent.startup import Action, Decision, Orders, Report, State
+from swarmbook.agent.startup import Action, Decision, Report, StartupOrders, State
 from swarmbook.agent.supervisor import MAX_AGENT_TIMEOUTS
 from swarmbook.phases.recovery import decide
 from swarmbook.phases.recovery.decide import MemberState
@@ -106,7 +106,8 @@ class Schedule:
                     if self.rng.random() < 0.5:  # after wait_timeout, a new container rereads the position
                         self._run_event(self.galera.crash, unreadable[0])
                 elif all(
-                    each.condition is Condition.SOUND and each.uuid == self.members[0].uuid for each in self.members
+                    each.condition is DatadirCondition.SOUND and each.uuid == self.members[0].uuid
+                    for each in self.members
                 ):
                     raise Violation(
                         "the members wait for an operator, although all have intact data with the same history"
@@ -184,7 +185,7 @@ class Schedule:
 
     def _make_position_unreadable(self, member: Member) -> None:
         self.galera.crash(member)
-        member.unreadable = member.condition is not Condition.NONE
+        member.unreadable = member.condition is not DatadirCondition.NONE
 
     def _stop(self, member: Member) -> None:
         self.galera.stop(member)
@@ -209,19 +210,22 @@ class Schedule:
         """Simulate ``swarmbook recover``. If it refuses to choose a member, force it to choose ``member``."""
         up = [each for each in self.members if each.state]
         for each in up:
-            each.orders = Orders(hold=True)
+            each.orders = StartupOrders(hold=True)
         for each in up:
             self._supervise(each)
         if all(each.state is State.WAITING for each in up):
             members = {each.name: _member_state(each) for each in self.members}
             verdict = decide.decide(members, {})
-            verdict = decide.overrule(members, {}, member.name) if verdict.refused else verdict
+            verdict = decide.force_member(members, {}, member.name) if verdict.refused else verdict
             for chosen in (each for each in up if each.name == verdict.chosen):
                 self._accept_loss(chosen, verdict.loss)
-                chosen.orders, chosen.peer_reports = Orders(True, chosen.data.position, verdict.loss is not None), []
+                chosen.orders, chosen.peer_reports = (
+                    StartupOrders(True, chosen.data.position, verdict.loss is not None),
+                    [],
+                )
                 self._apply_decision(chosen, self._rules(chosen, self._report(chosen), ()))
         for each in up:
-            each.orders = Orders()
+            each.orders = StartupOrders()
 
     def _accept_loss(self, chosen: Member, loss: decide.Loss | None) -> None:
         if loss is not None:
@@ -237,9 +241,9 @@ class Schedule:
     def _boot(self, member: Member) -> None:
         if member.state is None:
             position = Position(member.uuid, len(member.log))
-            member.data = Data(member.condition, member.position_before_transfer if member.condition is Condition.NONE else position, member.forks, member.outvoted)  # fmt: skip
+            member.data = DatadirState(member.condition, member.position_before_transfer if member.condition is DatadirCondition.NONE else position, member.forks, member.outvoted)  # fmt: skip
             if member.unreadable or member.data.position is None:
-                member.data = Data(Condition.NONE, None, member.forks, irreplaceable=True)
+                member.data = DatadirState(DatadirCondition.NONE, None, member.forks, irreplaceable=True)
             member.state, member.ticket, member.last_decision = (
                 State.WAITING,
                 f"ticket-{next(self.galera.ids)}",
@@ -269,7 +273,7 @@ class Schedule:
         """Replace a hung agent once enough of the supervisor's requests have timed out, with 1 s between requests."""
         if member.agent_hung_at and self._now - member.agent_hung_at >= MAX_AGENT_TIMEOUTS * (TIMEOUT_S + 1):
             member.agent_hung_at = member.fence_fails_at = member.causal_view = None
-            member.memory = election.Memory()
+            member.memory = election.ElectionState()
             for _ in range(2):  # a new agent makes a causal read and acts on it before it passes a health check
                 self._elect(member)
 
@@ -295,13 +299,13 @@ class Schedule:
             if decision.new_history:
                 tag = str(next(self.galera.ids))
                 member.forks, member.uuid = (*decision.forks, (position, tag)), f"history-{tag}"
-            member.condition, member.data = Condition.SOUND, replace(member.data, forks=member.forks)
+            member.condition, member.data = DatadirCondition.SOUND, replace(member.data, forks=member.forks)
             return self.galera.bootstrap(member)
         if decision.set_aside:
-            member.condition, member.log, member.synced_length = Condition.NONE, [], 0
+            member.condition, member.log, member.synced_length = DatadirCondition.NONE, [], 0
         member.data, member.view = startup.data_when_joining(member.data, decision), decision.view
-        if member.data.condition is Condition.NONE and member.condition is not Condition.NONE:
-            member.condition = Condition.UNSAFE
+        if member.data.condition is DatadirCondition.NONE and member.condition is not DatadirCondition.NONE:
+            member.condition = DatadirCondition.UNSAFE
         member.position_before_transfer, member.forks, member.history = (
             member.data.position,
             decision.forks,
@@ -368,11 +372,11 @@ class Schedule:
         elif galera.row(group.log) != row:  # certification rejects an update of an outdated row
             galera.apply(member, 1)
         elif action in (election.Action.CLAIM, election.Action.HAND_OVER):
-            galera.commit(member, Row(row.term + 1, decision.new_writer or MemberId("", "")))
+            galera.commit(member, ElectionRow(row.term + 1, decision.new_writer or MemberId("", "")))
         elif action is election.Action.CANCEL_SWITCHOVER:
             galera.commit(member, replace(row, switchover_target=""))
 
-    def _withdraw_handover(self, member: Member, row: Row) -> None:
+    def _withdraw_handover(self, member: Member, row: ElectionRow) -> None:
         member.memory, member.fence_fails_at = replace(member.memory, fence_blocked=True), None
         if member.group and self.galera.row(member.group.log) == row:
             self.galera.commit(member, replace(row, switchover_target=""))
@@ -381,11 +385,11 @@ class Schedule:
 def _member_state(member: Member) -> MemberState:
     if member.state is None:
         return MemberState(reachable=False)
-    if member.condition is Condition.NONE:
+    if member.condition is DatadirCondition.NONE:
         return MemberState(
             transfer_interrupted=True, position_before_transfer=member.position_before_transfer, forks=member.forks
         )
     if member.unreadable:
         return MemberState(data=True, unreadable=True, forks=member.forks)
-    unsafe = member.condition is Condition.UNSAFE
+    unsafe = member.condition is DatadirCondition.UNSAFE
     return MemberState(data=True, position=member.data.position, unsafe=unsafe, forks=member.forks)

@@ -7,7 +7,7 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import home
 from swarmbook.record.audit import audit
@@ -63,9 +63,11 @@ def _describe_run(run: Path) -> str:
             f"[{c.number}](notebooks/{PHASES[c.number].file})" if c.number in PHASES else c.number
             for c in record.reached
         ),
-        "cluster": f"{record.cluster}, {many(len(nodes), 'node')}" if isinstance(nodes, list) else record.cluster,
+        "cluster": f"{record.cluster}, {format_count(len(nodes), 'node')}"
+        if isinstance(nodes, list)
+        else record.cluster,
         "result": f"{record.status} in {format_duration(record.seconds)}",
-        "recorded": f"{many(len(record.commands), 'command')}, {many(len(record.checks), 'check')}, {many(report.files, 'file')}",
+        "recorded": f"{format_count(len(record.commands), 'command')}, {format_count(len(record.checks), 'check')}, {format_count(report.files, 'file')}",
         "signed by": "{0}<br>`{2}`".format(*report.signature.partition(", as ")[0].removeprefix("by ").partition(", ")),
         "files": f'<a href="{location}/report.html">report</a>, <a href="{location}.zip">run directory</a> (zip)',
     }

@@ -24,7 +24,7 @@ def environment(repository: str, login: str) -> dict[str, str]:
     return {"RESTIC_REST_USERNAME": name, "RESTIC_REST_PASSWORD": secret}
 
 
-def protection(repository: str, login: str, timeout_s: float, ca: str = "") -> str:
+def protection_status(repository: str, login: str, timeout_s: float, ca: str = "") -> str:
     """Return :data:`APPEND_ONLY`, or the reason why the login may be able to destroy backups.
 
     Args:

@@ -17,7 +17,7 @@ from swarmbook.components.backup.pipes import MYSQL_UID, stream_into_pipe
 from swarmbook.components.backup.restic import BACKUP_FILE, SEGMENT_FILE, Restic
 from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import Snapshot
-from swarmbook.ssh.channel import Flow, Output
+from swarmbook.ssh.channel import CommandStreams, Output
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import DECOMPRESS, compress
 from swarmbook.ssh.hosts import Host
@@ -29,7 +29,7 @@ BACKUP_SETTINGS = f"{MOUNT_POINT}/backup-my.cnf"
 _MAX_OUTPUT_CHARS = 2000
 
 
-def require_room(free: dict[str, int], snapshot: Snapshot, replaced: dict[str, int]) -> None:
+def require_free_space(free: dict[str, int], snapshot: Snapshot, replaced: dict[str, int]) -> None:
     """Raise WorldError if a node has too little free space for the snapshot.
 
     Args:
@@ -155,7 +155,7 @@ def send_to_node(book: Book, host: Host, command: Script, chunks: Iterable[bytes
             show(f"copied {describe_progress(sent, size, sent / (time.monotonic() - started))}")
 
     with doing(host.name, "") as show:
-        flow = Flow(sent=compress(counted(show)), stall_s=book.params.wait_timeout)
+        flow = CommandStreams(sent=compress(counted(show)), stall_s=book.params.wait_timeout)
         result = host.run(command, check=False, timeout_s=book.params.backup_timeout, flow=flow)
     if result.exit == 124:
         raise WaitTimeout(

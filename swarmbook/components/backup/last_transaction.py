@@ -8,7 +8,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 
 
-def last_transaction(params: Params, name: str, folder: str, image: str, include: str = "") -> Script:
+def last_transaction_command(params: Params, name: str, folder: str, image: str, include: str = "") -> Script:
     """Build the command that prints a datadir's last transaction as ``UUID:SEQNO,GTID``, or nothing if unknown.
 
     The server runs InnoDB crash recovery and exits. It reports the position only if the Galera library and a cluster

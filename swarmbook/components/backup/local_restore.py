@@ -44,15 +44,15 @@ def restore_and_check(
     with tempfile.TemporaryDirectory() as name:
         data = Path(name, "data")
         data.mkdir()
-        _require_room(data, required_space(snapshot))
+        _require_free_space(data, required_space(snapshot))
         _extract(stream, data, timeout_s)
-        with _running(["sh", "-c", prepare_command(str(data))]) as prepare:
+        with _background_process(["sh", "-c", prepare_command(str(data))]) as prepare:
             if prepare.wait(timeout_s):
                 raise RestoreFailed("the backup cannot be prepared")
         return _read_tables(data, settings, timeout_s)
 
 
-def _require_room(folder: Path, size: int) -> None:
+def _require_free_space(folder: Path, size: int) -> None:
     disk = shutil.disk_usage(folder)
     if disk.free < (required := size + _MIN_FREE_FRACTION * disk.total):
         raise RestoreFailed(
@@ -63,10 +63,12 @@ def _require_room(folder: Path, size: int) -> None:
 
 def _extract(stream: Iterable[bytes], data: Path, timeout_s: int) -> None:
     reader = Reader()
-    with _running(["mbstream", "-x", "-C", str(data)]) as process:
+    with _background_process(["mbstream", "-x", "-C", str(data)]) as process:
         assert process.stdin is not None
         for chunk in stream:
-            _require_room(data, 0)  # Check again for each chunk, because the running member writes to the same disk.
+            _require_free_space(
+                data, 0
+            )  # Check again for each chunk, because the running member writes to the same disk.
             reader.feed(chunk)
             process.stdin.write(chunk)
         reader.end()
@@ -80,7 +82,7 @@ def _read_tables(data: Path, settings: Sequence[str], timeout_s: int) -> TableRe
     config.write_text("\n".join(["[mariadbd]", *settings, f"!include {data}/backup-my.cnf", ""]), "utf-8")
     files = [f"--defaults-file={config}", f"--datadir={data}", f"--tmpdir={data.parent}", *login]
     start = sh("@!{limit}; exec mariadbd @{options}", limit=RAISE_FILE_LIMIT, options=[*files, *_SERVER_OPTIONS])
-    with _running(["sh", "-c", start]) as server:
+    with _background_process(["sh", "-c", start]) as server:
 
         def responds() -> tuple[bool, str]:
             if server.poll() is not None:
@@ -101,7 +103,7 @@ def _read_tables(data: Path, settings: Sequence[str], timeout_s: int) -> TableRe
 
 
 @contextlib.contextmanager
-def _running(command: Sequence[str]) -> Iterator[subprocess.Popen[bytes]]:
+def _background_process(command: Sequence[str]) -> Iterator[subprocess.Popen[bytes]]:
     """Run a program until the context exits. If an error occurs, add the program's last output to the error."""
     with (
         tempfile.TemporaryFile() as log,

@@ -197,9 +197,9 @@ class Restic:
                 raise self._error("the repository could not be checked", code, stderr)
             return (stderr[-_MAX_OUTPUT_CHARS:] or f"exit code {code}") if code else ""
 
-        return self.retrying(attempt_once)
+        return self.retry_while_locked(attempt_once)
 
-    def retrying(self, work: Callable[[], T]) -> T:
+    def retry_while_locked(self, work: Callable[[], T]) -> T:
         """Repeat work that fails because another restic process has locked the repository.
 
         Raises:
@@ -243,7 +243,7 @@ class Restic:
                 intake.commit(self._timeout_s)
             return result
 
-        return self.retrying(attempt_once)
+        return self.retry_while_locked(attempt_once)
 
     @contextlib.contextmanager
     def open_snapshot(self, cluster: str, tags: Sequence[str], file: str) -> Iterator[BackupStream]:
@@ -284,7 +284,7 @@ class Restic:
 
         # Only the first read needs retries, because restic takes its lock before it writes any output. Without --quiet,
         # restic 0.18 would print its message about a lock to standard output.
-        first, rest = self.retrying(lambda: (next(remaining := chunks(), b""), remaining))
+        first, rest = self.retry_while_locked(lambda: (next(remaining := chunks(), b""), remaining))
         yield first
         yield from rest
 
@@ -373,7 +373,7 @@ class Restic:
             if code != 0 or (arguments[0] == "forget" and "unable to remove" in stderr):
                 raise self._error(f"restic {arguments[0]} failed", code, stderr)
 
-        self.retrying(attempt_once)
+        self.retry_while_locked(attempt_once)
 
     def _error(self, what: str, exit_code: int, stderr: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
         stderr = _GO_STACK_FRAME.sub("", stderr)

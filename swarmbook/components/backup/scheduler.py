@@ -25,9 +25,9 @@ from pathlib import Path
 from typing import TypeVar
 
 from swarmbook.base.errors import SwarmbookError, WorldError
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import Secret, mask
-from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection
+from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection_status
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
 from swarmbook.components.backup.local_restore import restore_and_check
 from swarmbook.components.backup.logs import (
@@ -191,7 +191,7 @@ class Scheduler:
             message = mask(
                 f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error) or repr(error)
             )
-            logging.error("%s: %s", key, plain(message))
+            logging.error("%s: %s", key, sanitize_text(message))
         if key in self._status:
             self._status[key] = message
         _write_report(Path(STATUS), json.dumps(self._status))
@@ -225,7 +225,7 @@ class Scheduler:
                 "the repository was not found", seen=schedule.repository, next="swarmbook run PARAMS --only 11"
             )
         if self._status["protection"] != APPEND_ONLY:
-            self._status["protection"] = protection(
+            self._status["protection"] = protection_status(
                 schedule.repository, self._login.reveal(), schedule.wait_s, schedule.ca
             )
         match state := self.ask(schedule.node, _STATE_PROBE):

@@ -38,7 +38,7 @@ def node_repository(params: Params) -> str:
     return params.backup_node_repository or params.backup_repository
 
 
-def document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
+def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
     """Build the stack file. ``secrets`` maps each member's node to its Swarm secret names, by file name."""
     name, services = backup_stack(params), {}
     # Applications tend to use the first members, so the last member is the first choice for backups.

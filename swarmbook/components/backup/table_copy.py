@@ -77,7 +77,7 @@ class Database:
         )
         return self.host.run(script, timeout_s=self.timeout_s).stdout.split("\n")[:-1]
 
-    def use(self, sql: str, table: str) -> list[str]:
+    def query_in_database(self, sql: str, table: str) -> list[str]:
         """Run statements in this database."""
         return self.query(f"USE `{self.name}`//\n{sql}", table)
 
@@ -94,14 +94,16 @@ def copy_tables(source: Database, target: Database, table: str) -> str:
 
     The source's tables are altered, so the source must be disposable.
     """
-    source.use(_DROP_EXTERNAL_KEYS, table)
-    expected = set(source.use(_TABLE_DIGESTS_SQL, table))
+    source.query_in_database(_DROP_EXTERNAL_KEYS, table)
+    expected = set(source.query_in_database(_TABLE_DIGESTS_SQL, table))
     if (result := _transfer(source, target, table, "--no-data")).ok:
-        source.use(_FLOATS_TO_DOUBLES, table)
+        source.query_in_database(_FLOATS_TO_DOUBLES, table)
         result = _transfer(source, target, table, "--no-create-info", "--complete-insert")
     if not result.ok:
         return mask(result.stderr[-2000:]) or f"exit code {result.exit}"
-    different = sorted({row.rpartition("\t")[0] for row in expected ^ set(target.use(_TABLE_DIGESTS_SQL, ""))})
+    different = sorted(
+        {row.rpartition("\t")[0] for row in expected ^ set(target.query_in_database(_TABLE_DIGESTS_SQL, ""))}
+    )
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
 
 

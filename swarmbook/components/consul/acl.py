@@ -55,7 +55,7 @@ def bootstrap_acl(book: Book, server: str) -> str:
         response = consul.request_bootstrap_token()
         if not response.ok:
             # For a moment after the election a new cluster answers "the ACL system is currently in legacy mode".
-            if index := reset_index(response.text):
+            if index := parse_reset_index(response.text):
                 _reset_bootstrap(book, leader, index)
             return False, f"{response.status_code} {response.text.strip()[:200]}"
         replace_bootstrap_token(consul, response.json(), token)
@@ -71,7 +71,7 @@ def bootstrap_acl(book: Book, server: str) -> str:
     return leader_node
 
 
-def reset_index(error: str) -> str | None:
+def parse_reset_index(error: str) -> str | None:
     """Return the index with which a second bootstrap can be allowed, if Consul's error message has one."""
     match = _RESET_INDEX.search(error)
     return match[1] if match else None

@@ -19,7 +19,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint
 from swarmbook.net.http import limit_responses
-from swarmbook.net.tls import NamedAdapter, NamedContext
+from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.ssh.probe import understood
 from swarmbook.state.pki import Purpose
 
@@ -59,7 +59,9 @@ class ConsulApi:
         with translate_errors(
             f"the Consul CA cannot be loaded to connect to {name}", next="swarmbook run PARAMS --only 04"
         ):
-            self._session.mount("https://", adapter or NamedAdapter(NamedContext.of(name, ca.read_bytes())))
+            self._session.mount(
+                "https://", adapter or FixedHostnameAdapter(FixedHostnameContext.of(name, ca.read_bytes()))
+            )
         self._session.headers[_AUTH_HEADER] = token.reveal()
 
     def request(self, method: str, path: str, body: Any = None, **query: str) -> requests.Response:
@@ -178,7 +180,7 @@ def retry_while_busy(book: Book, what: str, operation: Callable[[], T]) -> T:
     return results[0]
 
 
-def retry_if_leader(book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
+def retry_if_leader_exists(book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
     """Run a query, with retries only if Consul has a leader. Without a leader, the first failure is raised at once."""
     return retry_while_busy(book, what, query_consul) if consul.leader() else query_consul()
 

@@ -137,7 +137,7 @@ def _test_acls(book: Book, desired: DesiredConsul, consul: ConsulApi, token: Sec
 
     wait_for("Consul's ACL system is bootstrapped", bootstrap, timeout_s=book.params.wait_timeout)
     _expect(acl.token_accepted(consul), True)
-    _expect(acl.reset_index(consul.request_bootstrap_token().text) is not None, True)
+    _expect(acl.parse_reset_index(consul.request_bootstrap_token().text) is not None, True)
     # Write the DNS token twice, to test updating an existing policy and token.
     for each in (*desired.tokens.values(), desired.tokens["dns"]):
         tokens.write_token(book, consul, each)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from swarmbook.base import secrets
 from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
-from swarmbook.components.consul.api import ConsulApi, api, retry_if_leader, retry_while_busy
+from swarmbook.components.consul.api import ConsulApi, api, retry_if_leader_exists, retry_while_busy
 from swarmbook.components.swarm.stack import salt_of
 from swarmbook.ssh.probe import understood
 
@@ -57,7 +57,7 @@ def known_tokens(consul: ConsulApi) -> frozenset[str]:
 def list_tokens(book: Book, name: str) -> frozenset[str]:
     """List the fingerprints of swarmbook's tokens through a node's agent, with retries if Consul has a leader."""
     consul = api(book, name)
-    return retry_if_leader(book, consul, "Consul lists its tokens", lambda: known_tokens(consul))
+    return retry_if_leader_exists(book, consul, "Consul lists its tokens", lambda: known_tokens(consul))
 
 
 def has_replaced_token(desired: Token, known: Collection[str]) -> bool:

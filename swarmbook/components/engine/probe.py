@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.components.engine.settings import DRIVER_FACTS, FOLDER, SETTINGS
 from swarmbook.components.engine.unit import options_of, parse_exec_start
 from swarmbook.components.host.distros import OS_RELEASE, read_os_release
@@ -118,9 +118,9 @@ def _parse_engine(facts: Facts) -> EngineState:
         return base64.b64decode(data, validate=True).decode(errors="replace")
 
     def text(fact: str) -> str:
-        return plain(decoded(value(fact)))
+        return sanitize_text(decoded(value(fact)))
 
-    line = plain(parse_exec_start(decoded(each) for each in facts["unit"] if each))
+    line = sanitize_text(parse_exec_start(decoded(each) for each in facts["unit"] if each))
     info = json.loads(value("info") or "null") or {}
     version = str(info["ServerVersion"]) if value("version") == "runs" else value("version")
     if not _VERSION.fullmatch(version):

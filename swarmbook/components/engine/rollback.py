@@ -10,7 +10,7 @@ from swarmbook.ssh.commands import Script, sh
 INVALID_SETTINGS = 65
 
 
-def save_settings(folder: str = ROLLBACK_FOLDER, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
+def save_settings_script(folder: str = ROLLBACK_FOLDER, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
     """Return the script that saves exact copies of daemon.json and the drop-in in ``folder``.
 
     Copies left by an interrupted run are not overwritten, because they hold the settings from before that run.
@@ -28,7 +28,7 @@ find @{new} -exec sync {} + && mv @{new} @{folder}""",
     )
 
 
-def restore_settings(folder: str = ROLLBACK_FOLDER, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
+def restore_settings_script(folder: str = ROLLBACK_FOLDER, settings: str = SETTINGS, drop_in: str = DROP_IN) -> Script:
     """Return the script that restores both files and prints a confirmation. It does nothing without saved copies."""
     return sh(
         """[ -e @{folder} ] || exit 0
@@ -40,7 +40,7 @@ back @{folder}/settings @{settings} && back @{folder}/drop-in @{drop_in} && rm -
     )
 
 
-RESTORE_SETTINGS = restore_settings()
+RESTORE_SETTINGS = restore_settings_script()
 #: Deletes the saved copies, once the engine has started with the new settings.
 DISCARD_SAVED_SETTINGS = sh("rm -rf @{folder}", folder=ROLLBACK_FOLDER)
 #: Validates the settings without starting the engine. Engines before version 23 have no `--validate` option, so the

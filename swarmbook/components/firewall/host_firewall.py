@@ -10,7 +10,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.components.firewall.ports import AllowedSources, Port
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.probe import Facts, word
@@ -85,7 +85,7 @@ class HostFirewall:
 
 def read_host_firewall(facts: Facts) -> HostFirewall:
     """Parse the output of the script :data:`HOST_FIREWALL`."""
-    listed = [plain(rule).strip() for rule in facts.get("host_rules", ())]
+    listed = [sanitize_text(rule).strip() for rule in facts.get("host_rules", ())]
     bound = [rule.split() for rule in listed if rule.startswith("runtime ") and " interfaces:" in rule]
     zone_of = {interface: word(words[1]) for words in bound for interface in words[3:]}
     default = word("".join(facts.get("zones", ())))

@@ -114,7 +114,7 @@ def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *,
     ]
 
 
-def outside_checks(book: Book, *, before_wall: bool) -> list[Check]:
+def public_port_checks(book: Book, *, before_wall: bool) -> list[Check]:
     """Try the cluster's TCP ports at each node's public address.
 
     UDP ports cannot be tested because nothing replies, but the same rules close them.

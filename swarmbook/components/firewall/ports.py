@@ -74,6 +74,6 @@ found=$(docker ps --filter publish=@{port} --format '{{.Names}} {{.Label "com.do
 esac; done | head -n 1"""
 
 
-def port_owner(port: int, service: str) -> Script:
+def port_owner_script(port: int, service: str) -> Script:
     """Return the script that prints the listener on a TCP port, unless it is a container of ``service`` (full name)."""
     return sh(_PORT_OWNER_SCRIPT, port=port, service=service)

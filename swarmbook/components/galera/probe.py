@@ -12,7 +12,7 @@ from typing import Any
 from swarmbook.agent.history import Position
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.components.firewall.ports import port_owner
+from swarmbook.components.firewall.ports import port_owner_script
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.scripts import Progress
@@ -209,7 +209,7 @@ def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "
         containers=docker_ps_command(service),
         # Check the port only on request, because only phase 07 declares the parameter mariadb_port. The parameter is 0
         # if the port is not published.
-        holder=port_owner(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
+        holder=port_owner_script(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
         milestones=_STARTUP_LOG_PATTERN,
     )
     return Probe(script, lambda facts: read_member(facts, image=image, spec=spec))

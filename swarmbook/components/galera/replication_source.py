@@ -39,7 +39,7 @@ class Source:
     @property
     def domain(self) -> int:
         """The source's GTID domain, which is also its members' ``server_id``."""
-        return gtid_number(self.params)
+        return gtid_domain_id(self.params)
 
     def hosts(self) -> list[str]:
         """List the ``ADDRESS:PORT`` at which another cluster reaches each member."""
@@ -51,7 +51,7 @@ class Source:
         ]
 
 
-def gtid_number(params: Params) -> int:
+def gtid_domain_id(params: Params) -> int:
     """Return the cluster's GTID domain, which is also its server ID.
 
     All members use the same number, so that a transaction has the same GTID everywhere. The number differs between
@@ -62,7 +62,7 @@ def gtid_number(params: Params) -> int:
 
 def replication_login(params: Params) -> tuple[str, str]:
     """Return a standby's user name at its source, and the common name of its client certificate."""
-    return f"standby_{gtid_number(params)}", f"standby-{params.cluster}-{params.mariadb_cluster_name}"[:64]
+    return f"standby_{gtid_domain_id(params)}", f"standby-{params.cluster}-{params.mariadb_cluster_name}"[:64]
 
 
 def replication_source_probe(service: str) -> Probe[str]:

@@ -17,7 +17,7 @@ import zstandard
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 
 #: The supported extensions, matched case-insensitively: SQL (plain or compressed) and bash scripts.
 SCRIPT_EXTENSIONS = (".sql", ".sql.gz", ".sql.xz", ".sql.zst", ".sql.bz2", ".sh")
@@ -135,7 +135,7 @@ def initial_scripts(folder: str, *, look: bool = True) -> Scripts:
         problems = {".": f"contains no scripts; expected {_supported_patterns()}"}
     if problems:
         raise UsageError(
-            f"{many(len(problems), 'entry', 'entries')} in the init scripts directory cannot be loaded, "
+            f"{format_count(len(problems), 'entry', 'entries')} in the init scripts directory cannot be loaded, "
             "and init scripts run only once; the cluster was not bootstrapped",
             where=str(directory.resolve()),
             wanted=f"{_supported_patterns()}, and the files that these scripts read",

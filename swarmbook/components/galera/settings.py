@@ -6,7 +6,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.galera.exit_log import MAX_LOG_CHARS
 from swarmbook.components.galera.option_files import custom_settings, temporary_server_script
-from swarmbook.components.galera.replication_source import gtid_number
+from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.components.galera.sizing import Sizes
 from swarmbook.components.galera.sql import VERIFY_SCHEMA
 from swarmbook.params import Params
@@ -76,7 +76,7 @@ def binlog_settings(params: Params) -> list[str]:
     """Return the settings for the members' binary logs, or an empty list if binary logging is off."""
     if not params.mariadb_binlog_days:
         return []
-    number = gtid_number(params)
+    number = gtid_domain_id(params)
     return [
         "log_bin=binlog",
         "log_slave_updates=ON",

@@ -23,7 +23,7 @@ from swarmbook.components.galera.members import (
 )
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.model.phases import PhaseId
-from swarmbook.net.tls import NamedContext
+from swarmbook.net.tls import FixedHostnameContext
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
 from swarmbook.state.pki import Purpose, issue_operator_certificate
@@ -52,7 +52,7 @@ def connect(
     # Look up the address first. If phase 07 has not run, the lookup fails before a CA is created.
     address = at or address_of(book, name, endpoint)
     ca = book.authority(Purpose.DATABASE)
-    context = NamedContext.of(server_name, ca.bundle, issue_operator_certificate(ca)) if tls else None
+    context = FixedHostnameContext.of(server_name, ca.bundle, issue_operator_certificate(ca)) if tls else None
     with book.fleet[name].forward(address, 3306) as port:
         try:
             connection = pymysql.connect(

@@ -239,7 +239,7 @@ def _service(
     return service
 
 
-def document(galera_stack: GaleraStack, names: Iterable[str] | None = None) -> dict[str, Any]:
+def stack_document(galera_stack: GaleraStack, names: Iterable[str] | None = None) -> dict[str, Any]:
     """Build the stack file for the members on the nodes ``names``, or for all members."""
     params = galera_stack.params
     names = list(galera_stack.services if names is None else names)

@@ -105,7 +105,7 @@ cat @{guard} 2>/dev/null | as guard
 { mountpoint -q $at || ls -A $at 2>/dev/null | head -n 1; } | as occupied"""
 
 
-def second_disk(device: str) -> Probe[Disk]:
+def second_disk_probe(device: str) -> Probe[Disk]:
     """Return the probe for a node's second disk and its content.
 
     If ``device`` is empty, the probe selects the disk with a swarmbook layout, or else the only empty disk.
@@ -130,7 +130,7 @@ class _ProbeOutput:
 
 
 def read_disk(facts: Facts, device: str) -> Disk:
-    """Parse the facts of :func:`second_disk`. ``device`` is the configured disk, or empty."""
+    """Parse the facts of :func:`second_disk_probe`. ``device`` is the configured disk, or empty."""
     sections = {name: list(section) for name, section in facts.items()}
     for needed in ("kernel", "disks", "signatures", "ids", "fstab", "mount", "under", "guard", "occupied", "partscan"):
         if needed not in sections:

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from swarmbook.base.errors import WorldError
-from swarmbook.components.host.engine_data import candidate_version, engine_too_old
-from swarmbook.components.host.packages import record_file, with_package_tracking
+from swarmbook.components.host.engine_data import candidate_version_script, engine_too_old
+from swarmbook.components.host.packages import record_file_script, with_package_tracking
 from swarmbook.ssh.commands import Script, lines, sh
 
 #: Prints the fact ``os``, which :func:`read_os_release` parses.
@@ -206,7 +206,7 @@ def guess_release(image: str) -> dict[str, str]:
     return {"ID": "rhel"} if re.match("rocky|alma|rhel|redhat|centos", image.lower()) else {}
 
 
-def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Script]:
+def install_engine_commands(host: str, system: Mapping[str, str], source: str) -> list[Script]:
     """List the commands that install the engine.
 
     Args:
@@ -227,7 +227,7 @@ def install_engine(host: str, system: Mapping[str, str], source: str) -> list[Sc
                 next="set docker_source: docker in the parameters to install from Docker's repository",
             )
         # Debian 13 has a separate package for the client.
-        client = sh("$(@!{candidate} | grep -q . && echo docker-cli)", candidate=candidate_version("docker-cli"))
+        client = sh("$(@!{candidate} | grep -q . && echo docker-cli)", candidate=candidate_version_script("docker-cli"))
         return [family.install_command([ENGINE_PACKAGES["system"], "iptables"], client)]
     packages = [ENGINE_PACKAGES["docker"], "docker-ce-cli", "containerd.io"]
     if family.name == "rhel":
@@ -281,8 +281,8 @@ def _add_apt_repository(host: str, system: Mapping[str, str]) -> list[Script]:
     entry = f"Types: deb\nURIs: {_DOCKER_DOWNLOADS}/{base}\nSuites: {name}\nComponents: stable\nSigned-By: {key}\n"
     source = "/etc/apt/sources.list.d/docker.sources"
     return [
-        lines(record_file(key), _fetch_key(f"{_DOCKER_DOWNLOADS}/{base}/gpg", "debian", key)),
-        lines(record_file(source), sh("printf %s @{entry} > @{source}", entry=entry, source=source)),
+        lines(record_file_script(key), _fetch_key(f"{_DOCKER_DOWNLOADS}/{base}/gpg", "debian", key)),
+        lines(record_file_script(source), sh("printf %s @{entry} > @{source}", entry=entry, source=source)),
     ]
 
 
@@ -292,9 +292,9 @@ def _add_dnf_repository() -> list[Script]:
     entry = f"[docker-ce-stable]\nname=Docker CE\nbaseurl={_DOCKER_DOWNLOADS}/centos/$releasever/$basearch/stable\nenabled=1\ngpgcheck=1\ngpgkey=file://{key}\n"
     source = "/etc/yum.repos.d/docker-ce.repo"
     return [
-        lines(record_file(key), _fetch_key(f"{_DOCKER_DOWNLOADS}/centos/gpg", "rhel", key)),
+        lines(record_file_script(key), _fetch_key(f"{_DOCKER_DOWNLOADS}/centos/gpg", "rhel", key)),
         lines(
-            record_file(source),
+            record_file_script(source),
             sh("rpm --import @{key} && printf %s @{entry} > @{source}", key=key, entry=entry, source=source),
         ),
     ]

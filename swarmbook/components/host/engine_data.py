@@ -15,7 +15,7 @@ OLDEST_ENGINE = 25
 INSTALLED_VERSION = sh("dockerd --version 2>/dev/null | sed -n 's/^Docker version \\([^,]*\\),.*/\\1/p'")
 
 
-def candidate_version(package: str) -> Script:
+def candidate_version_script(package: str) -> Script:
     """Return the script that prints the version of a package that apt would install, if there is one."""
     return sh(
         "LC_ALL=C apt-cache policy @{name} 2>/dev/null | sed -n 's/^  Candidate: \\([0-9]\\)/\\1/p'", name=package

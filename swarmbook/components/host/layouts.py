@@ -96,7 +96,7 @@ LAYOUTS: Mapping[str, Layout] = {
 AUTO_LAYOUTS = ("lvm-btrfs", "lvm-xfs", "btrfs")
 
 
-def complete_layers(content: Sequence[str], unfinished: bool = False) -> tuple[str, ...]:
+def finished_layers(content: Sequence[str], unfinished: bool = False) -> tuple[str, ...]:
     """Return a disk's complete layers: all of them, or all but the top one if it is ``unfinished``."""
     return tuple(content[:-1] if unfinished else content)
 
@@ -114,7 +114,9 @@ def matching_layouts(content: Sequence[str]) -> list[Layout]:
     return matches
 
 
-def choose(requested: str, kernel: Sequence[str], content: Sequence[str], unfinished: bool = False) -> Layout | None:
+def choose_layout(
+    requested: str, kernel: Sequence[str], content: Sequence[str], unfinished: bool = False
+) -> Layout | None:
     """Choose the layout for a disk, or return None if ``auto`` finds none that the kernel supports.
 
     Args:
@@ -128,7 +130,7 @@ def choose(requested: str, kernel: Sequence[str], content: Sequence[str], unfini
     started = matching_layouts(content)
     supported = [layout for layout in map(LAYOUTS.__getitem__, AUTO_LAYOUTS) if layout.kernel_features <= set(kernel)]
     complete = [
-        layout for layout in started if complete_layers(content, unfinished) in (layout.layers, layout.layers[1:])
+        layout for layout in started if finished_layers(content, unfinished) in (layout.layers, layout.layers[1:])
     ]
     return next(iter([*complete, *(layout for layout in supported if layout in started), *started, *supported]), None)
 

@@ -41,7 +41,7 @@ fi; } | as ownership""",
 )
 
 
-def claim(cluster: str, swarm_id: str = _NO_SWARM) -> Script:
+def claim_node_script(cluster: str, swarm_id: str = _NO_SWARM) -> Script:
     """Return the script that records a node's cluster, and the swarm that it is in or is about to join."""
     return sh(
         "mkdir -p /etc/swarmbook && echo @{cluster} > @{first} && echo @{swarm} > @{second} && sync @{first} @{second}",
@@ -64,5 +64,5 @@ def record_new_swarm(cluster: str, init: Script) -> Script:
 id=$(docker info -f '{{.Swarm.Cluster.ID}}') && [ -n "$id" ] && echo "$id" > @{record} && sync @{record}""",
         record=_SWARM_RECORD,
         init=init,
-        none=claim(cluster),
+        none=claim_node_script(cluster),
     )

@@ -70,7 +70,7 @@ settle '' && exit $code""",
     )
 
 
-def record_file(path: str) -> Script:
+def record_file_script(path: str) -> Script:
     """Return the script that records a package manager file that is about to be created, unless it already exists."""
     return sh(
         "[ -e @{path} ] || { mkdir -p -m 700 @{folder} && echo @{entry} >> @{folder}/added; }",
@@ -141,7 +141,7 @@ def _parse_added_packages(facts: Facts) -> AddedPackages:
     )
 
 
-def added_packages(undone: str = "") -> Probe[AddedPackages]:
+def added_packages_probe(undone: str = "") -> Probe[AddedPackages]:
     """Return the read-only probe for a node's added packages and the disks that may need them.
 
     The argument ``undone`` is the disk whose layout is being removed, if any.
@@ -217,7 +217,7 @@ beside() { LC_ALL=C rpm -e --test "$@" 2>&1 | sed -n 's/.* is needed by (install
 }
 
 
-def removable_packages(family: str, packages: Iterable[str]) -> Probe[tuple[tuple[str, ...], Mapping[str, str]]]:
+def removable_packages_probe(family: str, packages: Iterable[str]) -> Probe[tuple[tuple[str, ...], Mapping[str, str]]]:
     """Return a probe that lists the safely removable packages, and maps each of the rest to a package that needs it."""
     script = sh(
         """@!{beside}

@@ -20,8 +20,8 @@ from swarmbook.docker.types import docker_architecture
 from swarmbook.images import Recipe, ensure_image, has_verified_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
-from swarmbook.images.pins import REQUIRED_IMAGES, current_tag, pin, pinned, recipe_of, with_deployed_version
-from swarmbook.model.deployed import Kind, Material, parse_deployed_software
+from swarmbook.images.pins import REQUIRED_IMAGES, current_tag, pin, pinned_tag, recipe_of, with_deployed_version
+from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 from swarmbook.ssh.probe import Probe, number, word
@@ -43,7 +43,7 @@ def image_of(book: Book, name: str) -> str:
 
     Before the image is built, the result is only the tag's prefix, which matches no image on any node.
     """
-    return pinned(book.cluster.folder, recipe_of(book.params, name))
+    return pinned_tag(book.cluster.folder, recipe_of(book.params, name))
 
 
 def deployed_image(book: Book, name: str) -> str:
@@ -76,7 +76,9 @@ def image_materials(engines: Mapping[str, Engine], tags: Mapping[str, Iterable[s
         rows = []
         for tag in tags[node]:
             name, _, version = tag.rpartition(":")
-            rows.append(parse_deployed_software(node, Kind.IMAGE, name, version, id=engines[node].image_id(tag)))
+            rows.append(
+                parse_deployed_software(node, MaterialKind.IMAGE, name, version, id=engines[node].image_id(tag))
+            )
         return rows
 
     return [material for rows in fan_out(materials_on, {node: node for node in tags}).values() for material in rows]
@@ -84,7 +86,7 @@ def image_materials(engines: Mapping[str, Engine], tags: Mapping[str, Iterable[s
 
 def image_sboms(engine: Engine, tags: Iterable[str]) -> dict[str, str]:
     """Return the bills of materials of an engine's images, by file name in the run's folder."""
-    sboms = {tag: image_sbom(tag, engine.image_content(tag), engine.image_labels(tag)) for tag in tags}
+    sboms = {tag: image_sbom(tag, engine.image_layers_hash(tag), engine.image_labels(tag)) for tag in tags}
     return {f"sbom/{tag.rpartition('/')[2].partition(':')[0]}.cdx.json": bill for tag, bill in sboms.items() if bill}
 
 
@@ -139,7 +141,7 @@ def _find_or_build(book: Book, names: Iterable[str], engines: Mapping[str, Engin
     candidates = [*([local_running] if local_running is not None else []), *(engines[node] for node in nodes)]
     sources: dict[str, tuple[str, Engine]] = {}
     for name, recipe in recipes.items():
-        tag = pinned(book.cluster.folder, recipe)
+        tag = pinned_tag(book.cluster.folder, recipe)
         source = next((engine for engine in candidates if has_verified_image(engine, tag)), None)
         if source is not None:
             sources[name] = tag, source

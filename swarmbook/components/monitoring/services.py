@@ -46,7 +46,7 @@ def password_of(book: Book) -> Secret:
     return book.cluster.secret(f"{book.params.mariadb_cluster_name}-watch-password", make=secrets.password)
 
 
-def tokens(book: Book) -> tuple[Token, Token]:
+def consul_tokens(book: Book) -> tuple[Token, Token]:
     """Return the Consul tokens for monitoring.
 
     One token reads the catalog and the agents' metrics. The other registers the node exporters.
@@ -74,7 +74,7 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
     """Build the desired monitoring stack."""
     params = book.params
     salt = stack.salt_of(book.cluster)
-    reads, registers = tokens(book)
+    reads, registers = consul_tokens(book)
     my_cnf = f"[client]\nuser={LOGIN}\npassword={password_of(book).reveal()}\nssl-ca=/etc/swarmbook/database-ca.pem\n"
     contents = {
         "reads": reads.secret.reveal(),
@@ -100,7 +100,7 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
     managers = params.managers()
     return DesiredMonitoring(
         params,
-        document(params, book.cluster.name, tags, secrets, configs),
+        stack_document(params, book.cluster.name, tags, secrets, configs),
         {configs[part]: text for part, text in texts.items()},
         {secrets[part]: text for part, text in contents.items()},
         identities={
@@ -115,7 +115,7 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
     )
 
 
-def document(
+def stack_document(
     params: Params, cluster: str, tags: Mapping[str, str], secrets: Mapping[str, str], configs: Mapping[str, str]
 ) -> dict[str, Any]:
     """Build the stack file.

@@ -50,7 +50,7 @@ def rotate_unlock_key(book: Book, manager: str) -> None:
     book.cluster.replace_secret(UNLOCK_KEY_NAME, key.reveal, keep=True)
 
 
-def refuse_key_to_worker(params: Params, name: str) -> None:
+def require_listed_manager(params: Params, name: str) -> None:
     """Refuse the unlock key to a node that the parameters do not list as a manager.
 
     Otherwise a compromised worker could obtain the key by claiming to be locked.
@@ -80,7 +80,7 @@ def unlock_manager(book: Book, name: str) -> None:
     engine = book.engine(name)
     if engine.info().swarm is not SwarmState.LOCKED:
         return
-    refuse_key_to_worker(book.params, name)
+    require_listed_manager(book.params, name)
     stored_keys = (
         [book.cluster.secret(UNLOCK_KEY_NAME), *book.cluster.previous_secret(UNLOCK_KEY_NAME)]
         if _key_file_exists(book)

@@ -13,7 +13,7 @@ from swarmbook.components.endpoint.addresses import published_endpoints
 from swarmbook.components.galera.members import endpoint_name, endpoint_service, member_name, service_name
 from swarmbook.components.galera.sql import container_address_probe
 from swarmbook.model.node import Endpoint
-from swarmbook.net.tls import NamedContext
+from swarmbook.net.tls import FixedHostnameContext
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose
 from swarmbook.workload.session import DatabaseError, Login, Session, log_in
@@ -41,7 +41,7 @@ def login_of(book: Book) -> Login:
 class DirectConnector:
     """Connects to a published port of a node. ``context`` verifies the certificate against that address."""
 
-    def __init__(self, name: str, endpoint: Endpoint, login: Login, context: NamedContext) -> None:
+    def __init__(self, name: str, endpoint: Endpoint, login: Login, context: FixedHostnameContext) -> None:
         self.name, self._endpoint, self._login, self._context = name, endpoint, login, context
 
     def open(self) -> Session:
@@ -57,7 +57,7 @@ class SshConnector:
     ``context`` verifies the certificate against the name that applications use for the service.
     """
 
-    def __init__(self, host: Host, service: str, login: Login, context: NamedContext) -> None:
+    def __init__(self, host: Host, service: str, login: Login, context: FixedHostnameContext) -> None:
         self.name = host.name
         self._host, self._service, self._login, self._context = host, service, login, context
         self._lock = threading.Lock()
@@ -129,6 +129,6 @@ def member_connectors(book: Book) -> Mapping[str, SshConnector]:
     }
 
 
-def _tls_context_factory(book: Book) -> Callable[[str], NamedContext]:
+def _tls_context_factory(book: Book) -> Callable[[str], FixedHostnameContext]:
     bundle = book.authority(Purpose.DATABASE).bundle
-    return lambda name: NamedContext.of(name, bundle)
+    return lambda name: FixedHostnameContext.of(name, bundle)

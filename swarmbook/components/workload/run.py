@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TypeVar, cast
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import current_writer
@@ -18,11 +18,11 @@ from swarmbook.components.galera.members import member_name
 from swarmbook.components.workload.connections import member_connectors, role_connectors
 from swarmbook.components.workload.folder import create_workload_folder, load_figures, mark_tables_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
-from swarmbook.render.load import draw_load, milliseconds
+from swarmbook.render.load import draw_load, format_latency
 from swarmbook.workload import accounts
 from swarmbook.workload.accounts import TOTAL_BALANCE
 from swarmbook.workload.application import Application
-from swarmbook.workload.figures import Figures, figures, gaps, split_into_intervals, writer_changes
+from swarmbook.workload.figures import Figures, commit_gaps, compute_figures, split_into_intervals, writer_changes
 from swarmbook.workload.journal import Journal, read_journals
 from swarmbook.workload.oracle import Verdict, compare_with_journals
 from swarmbook.workload.session import Client, Connector, Session
@@ -106,7 +106,7 @@ def run_workload(
             drop_tables(book)
         raise
     counters = application.snapshot()
-    measured = figures(counters)
+    measured = compute_figures(counters)
     save_figures(folder, measured.to_json())
     return WorkloadResult(folder, counters, measured)
 
@@ -122,7 +122,7 @@ def draw_workload(counters: Counters, last_s: float = 0.0, title: str = "Commits
         for number, (at, member) in enumerate(changes)
         if at >= begin or number == len(changes) - 1
     ]
-    return draw_load(points, width, gaps(counters.commits, counters.seconds), shown, title)
+    return draw_load(points, width, commit_gaps(counters.commits, counters.seconds), shown, title)
 
 
 def figures_table(measured: Figures) -> Table:
@@ -135,10 +135,10 @@ def figures_table(measured: Figures) -> Table:
             ["acknowledged after a retry", measured.again],
             ["failed after a retry", measured.undone],
             ["outcome unknown", measured.unknown],
-            ["median latency", milliseconds(measured.median_s)],
-            ["95th percentile latency", milliseconds(measured.p95_s)],
-            ["99th percentile latency", milliseconds(measured.p99_s)],
-            ["maximum latency", milliseconds(measured.slowest_s)],
+            ["median latency", format_latency(measured.median_s)],
+            ["95th percentile latency", format_latency(measured.p95_s)],
+            ["99th percentile latency", format_latency(measured.p99_s)],
+            ["maximum latency", format_latency(measured.slowest_s)],
             ["longest time without a commit", f"{measured.gap_s:.2f} s, starting at {measured.gap_at:.1f} s"],
             ["writers", ", then ".join(f"{member} (from {at:.1f} s)" for at, member in measured.writers) or "none"],
             ["reads", measured.reads],
@@ -168,7 +168,7 @@ def verify_journals(book: Book, folder: Path) -> CheckTable:
 
 
 def _describe_totals(reads: int, wrong: int) -> str:
-    return f"a different total in {wrong} of {many(reads, 'read')}" if wrong else f"{TOTAL_BALANCE}"
+    return f"a different total in {wrong} of {format_count(reads, 'read')}" if wrong else f"{TOTAL_BALANCE}"
 
 
 def _verify_member(connector: Connector, all_journals: Sequence[Journal]) -> Verdict | str:

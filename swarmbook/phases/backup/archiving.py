@@ -27,9 +27,9 @@ from swarmbook.components.backup.source import first_caught_up, responding_membe
 from swarmbook.model.archive import Segment, Span, describe_gtid_range
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import Coverage, coverage_of
-from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import COMPRESS, decompressing
+from swarmbook.ssh.compression import COMPRESS, decompressing_sink
 from swarmbook.ssh.probe import Probe
 
 T = TypeVar("T")
@@ -109,7 +109,7 @@ class _SshLogSource:
             container=self.members[node].container,
             inner=sh("@!{script} | @!{pack}", script=script, pack=COMPRESS),
         )
-        flow = Flow(sink=decompressing(sink, lambda message: unreadable_logs_error(node, message)))
+        flow = CommandStreams(sink=decompressing_sink(sink, lambda message: unreadable_logs_error(node, message)))
         try:
             output = self.book.fleet[node].run(
                 command, check=False, timeout_s=self.book.params.backup_timeout, flow=flow

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import truncate
 from swarmbook.components.backup.binlog import Reader, Statement
@@ -88,7 +88,7 @@ def _search(
             f"{segment.source}-{statement.number}",
             statement.started,
             truncate(
-                plain(
+                sanitize_text(
                     mask(_PASSWORD_PATTERN.sub(r"\1 ...", " ".join(statement.text.split())[: 4 * _MAX_STATEMENT_CHARS]))
                 ),
                 _MAX_STATEMENT_CHARS,

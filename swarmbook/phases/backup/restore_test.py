@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.backup.fetch import cleanup_command, fetch, require_room, require_series
+from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space, require_series
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.repository import contents_of, describe_snapshot, owner_of, repository_of
 from swarmbook.components.backup.restic import Contents
@@ -84,7 +84,7 @@ def prove(book: Book) -> Table | list[Check]:
     node = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
     host, folder, member = book.fleet[node], data_folder(params), agents[node].container
     before = host.ask(member_position_probe(member, folder))
-    require_room({node: before.free}, snapshot, {})
+    require_free_space({node: before.free}, snapshot, {})
     image, work = deployed_image(book, "galera"), f"{folder}/{_FOLDER}"
     with book.cluster.lock(f"{book.phase}: trial"):
         try:
@@ -98,7 +98,7 @@ def prove(book: Book) -> Table | list[Check]:
                 node, "tables that are not well", "none",
                 "; ".join(f"{name}: {message}" for name, message in restored.problems.items()) or "none",
             ),
-            Check(node, "tables read", "all", many(len(restored.tables), "table"), bool(restored.tables)),
+            Check(node, "tables read", "all", format_count(len(restored.tables), "table"), bool(restored.tables)),
         ]  # fmt: skip
         rows.append(_compare_with_member(book, host, member, folder, snapshot, restored))
         if all(row.ok for row in rows):
@@ -136,6 +136,6 @@ def _compare_with_member(
             matching, different = compare_checksums(restored, live)
             return Check(
                 host.name, name, expected,
-                f"different: {', '.join(different)}" if different else f"the same for {many(matching, 'table')}", not different,
+                f"different: {', '.join(different)}" if different else f"the same for {format_count(matching, 'table')}", not different,
             )  # fmt: skip
     return Check(host.name, name, expected, "not comparable: there were commits meanwhile", True)

@@ -37,9 +37,9 @@ from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import expired_by_age, expired_by_policy
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
-from swarmbook.ssh.channel import Flow
+from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.compression import COMPRESS, decompressing
+from swarmbook.ssh.compression import COMPRESS, decompressing_sink
 from swarmbook.ssh.probe import Probe, line
 
 _PIPE = "backup.stream"
@@ -297,7 +297,9 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
                 command(container, data_folder(params)),
                 check=False,
                 timeout_s=params.backup_timeout,
-                flow=Flow(sink=decompressing(validating_sink, lambda message: _backup_error(node, message))),
+                flow=CommandStreams(
+                    sink=decompressing_sink(validating_sink, lambda message: _backup_error(node, message))
+                ),
             )
         except CommandFailed as error:
             raise _backup_error(node, error.seen or error.what) from None

@@ -14,7 +14,7 @@ from swarmbook.components.consul.api import api, retry_while_busy
 from swarmbook.components.consul.probe import NodeState, node_probe
 from swarmbook.components.preconditions import require_consul, require_swarm
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.model.deployed import Kind, parse_deployed_software
+from swarmbook.model.deployed import MaterialKind, parse_deployed_software
 from swarmbook.model.health import Role
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 
@@ -63,7 +63,7 @@ def prove(book: Book) -> CheckTable:
     finally:
         first.request("DELETE", f"kv/{key}")
     book.transcript.record_materials(
-        parse_deployed_software(name, Kind.SERVER, "consul", str(answer.agent_info["Version"]))
+        parse_deployed_software(name, MaterialKind.SERVER, "consul", str(answer.agent_info["Version"]))
         for name, answer in answers.items()
     )
     leader = answers[servers[0]].leader

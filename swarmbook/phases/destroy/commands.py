@@ -66,7 +66,7 @@ def _restore_engine(change: Change, installation: Installation) -> list[Script]:
     ]
     before, emptied = change.state, change.paths
     # The engine's data is kept, so remove the swarm's bridge network explicitly.
-    if not OriginalEngineState(before).ours:
+    if not OriginalEngineState(before).is_absent_or_empty:
         script.append(sh("docker network rm docker_gwbridge >/dev/null 2>&1 || true"))
     if before == OriginalEngineState.RUNNING:
         script.append(sh("systemctl restart docker.service"))

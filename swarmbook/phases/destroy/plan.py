@@ -17,7 +17,7 @@ from swarmbook.phases.destroy.probe import ENGINE_DATA_DIRS, STATE_FOLDER, Insta
 
 def refuse_nested_mounts(host: str, installation: Installation) -> None:
     """Refuse to empty the engine's directories if that would also empty a file system mounted below them."""
-    if installation.mounts and _state_to_restore(installation).ours:
+    if installation.mounts and _state_to_restore(installation).is_absent_or_empty:
         raise WorldError(
             f"another file system is mounted under Docker's data directories on {host}; nothing was removed",
             where=host,
@@ -46,7 +46,11 @@ def refuse_stopped_engine(host: str, installation: Installation) -> None:
     swarmbook's own objects cannot be listed and removed while the engine is stopped.
     """
     # If only STATE_FOLDER is left, an earlier run has already removed swarmbook's objects and restored the engine.
-    if installation.engine_running or set(installation.files) <= {STATE_FOLDER} or _state_to_restore(installation).ours:
+    if (
+        installation.engine_running
+        or set(installation.files) <= {STATE_FOLDER}
+        or _state_to_restore(installation).is_absent_or_empty
+    ):
         return
     raise WorldError(
         f"Docker is not running on {host}, so the objects that swarmbook created cannot be listed; nothing was removed",
@@ -64,7 +68,7 @@ def _state_to_restore(installation: Installation) -> OriginalEngineState:
     state was not recorded, assume that the engine was running and held the owner's objects.
     """
     before = installation.engine_before or OriginalEngineState.RUNNING
-    if before.ours and installation.user_objects:
+    if before.is_absent_or_empty and installation.user_objects:
         return OriginalEngineState.RUNNING if installation.running else OriginalEngineState.HELD
     return before
 
@@ -103,7 +107,11 @@ def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
         if installation.files:
             before = _state_to_restore(installation)
             changes.append(
-                Change(host, Action.SET_BACK_ENGINE, (before.value, *(ENGINE_DATA_DIRS if before.ours else ())))
+                Change(
+                    host,
+                    Action.SET_BACK_ENGINE,
+                    (before.value, *(ENGINE_DATA_DIRS if before.is_absent_or_empty else ())),
+                )
             )
             changes.append(Change(host, Action.REMOVE_FILES, installation.files))
         if installation.host_rules:

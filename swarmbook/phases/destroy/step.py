@@ -14,9 +14,9 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import monitoring_stack
 from swarmbook.components.galera.positions import forget_positions
 from swarmbook.components.host import layouts
-from swarmbook.components.host.disk_probe import second_disk
+from swarmbook.components.host.disk_probe import second_disk_probe
 from swarmbook.components.host.distros import ALL_ENGINE_PACKAGES
-from swarmbook.components.host.packages import added_packages, packages_to_keep, removable_packages
+from swarmbook.components.host.packages import added_packages_probe, packages_to_keep, removable_packages_probe
 from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
@@ -62,7 +62,7 @@ def _with_disk(book: Book, host: Host, installation: Installation) -> Installati
     """Add the second disk to the installation if it has a swarmbook layout that is to be removed."""
     if book.params.undo_storage:
         named = host.node.disk if book.params.docker_disk == "auto" else book.params.docker_disk
-        disk = host.ask(second_disk(named))
+        disk = host.ask(second_disk_probe(named))
         # Recognize swarmbook's partition by its name. A file system on an unpartitioned disk has only a generic label.
         # It counts as swarmbook's only if the kernel ignores partitions, or swarmbook's mount drop-in exists.
         if layouts.matching_layouts(disk.content) and (
@@ -78,7 +78,7 @@ def _with_packages(book: Book, host: Host, installation: Installation) -> Instal
     if not book.params.packages_go():
         return installation
     timeout_s = book.params.wait_timeout
-    added = host.ask(added_packages(installation.disk), timeout_s=timeout_s)
+    added = host.ask(added_packages_probe(installation.disk), timeout_s=timeout_s)
     if not added.family:
         return installation
     why = reason_to_keep_engine(installation)
@@ -86,7 +86,7 @@ def _with_packages(book: Book, host: Host, installation: Installation) -> Instal
     rest = [package for package in added.packages if package not in retained]
     removable: tuple[str, ...] = ()
     if rest:
-        removable, needed = host.ask(removable_packages(added.family, rest), timeout_s=timeout_s)
+        removable, needed = host.ask(removable_packages_probe(added.family, rest), timeout_s=timeout_s)
         retained |= {package: f"needed by {other}" for package, other in needed.items()}
     return replace(
         installation,

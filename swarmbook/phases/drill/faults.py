@@ -41,7 +41,7 @@ class Fault:
     limit_s: float | None = MAX_PAUSE_S
 
 
-def _switch(lab: DrillLab) -> list[str]:
+def _switch_writer(lab: DrillLab) -> list[str]:
     switch_writer(lab.book, lab.other)
     return []
 
@@ -56,7 +56,7 @@ def _signal_reader(verb: str, lab: DrillLab) -> list[str]:
     return [lab.other]
 
 
-def _pause(lab: DrillLab) -> list[str]:
+def _pause_writer(lab: DrillLab) -> list[str]:
     lab.member("pause", lab.writer)
     try:
         lab.sleep(8)
@@ -112,14 +112,14 @@ def _staggered_outage(lab: DrillLab) -> list[str]:
 
 
 def _disconnect_writer(lab: DrillLab, seconds: float = 15, inwards: bool = True, outwards: bool = True) -> list[str]:
-    with lab.cut(lab.writer, inwards=inwards, outwards=outwards):
+    with lab.drop_traffic(lab.writer, inwards=inwards, outwards=outwards):
         lab.sleep(seconds)
     return [lab.writer]
 
 
 def _flap(lab: DrillLab) -> list[str]:
     for _ in range(5):
-        with lab.cut(lab.writer):
+        with lab.drop_traffic(lab.writer):
             lab.sleep(lab.rng.uniform(0.3, 3))
         lab.sleep(lab.rng.uniform(0.3, 3))
     return []
@@ -182,7 +182,7 @@ def _kill_during_large_transaction(lab: DrillLab) -> list[str]:
 #: The faults by name, in the order in which they are run.
 FAULTS: Mapping[str, Fault] = {
     "switch": Fault(
-        "Planned writer switchover", _switch, 20,
+        "Planned writer switchover", _switch_writer, 20,
         "Writes pause briefly. Clients of the old writer are disconnected and must reconnect.",
         "`swarmbook switch-writer` waits for the chosen member to catch up, and then makes it the writer.",
         target_s=0.5,
@@ -204,7 +204,7 @@ FAULTS: Mapping[str, Fault] = {
         "The swarm restarts the member, which catches up by IST.",
     ),
     "pause": Fault(
-        "The writer freezes for 8 s", _pause, 50,
+        "The writer freezes for 8 s", _pause_writer, 50,
         "Writes pause until a new writer is elected. The old writer can no longer commit.",
         "The other members evict the writer after `evs.suspect_timeout`. "
         "The old writer rejoins when it resumes.",

@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, CommandFailed, EngineUnavailable, OutOfOrder
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.consul.api import api
@@ -44,7 +44,7 @@ def machines_of(book: Book) -> Machines:
         EngineUnavailable: The engine that runs the machines does not respond.
     """
     require_lab(book.params)
-    machines = LabProvider(book).existing()
+    machines = LabProvider(book).existing_machines()
     if machines is None:
         raise EngineUnavailable(
             "the Docker Engine that runs the lab's machines does not respond",
@@ -112,11 +112,11 @@ class DrillLab:
         for machine in self._machines.all():
             if machine.name in self.book.params.nodes and machine.state is MachineState.RUNNING:
                 self.output_of(machine.name, _drop_rules("-D"))
-                self.output_of(machine.name, sh("rm -rf @{folder}", folder=self._fill_folder))
+                self.output_of(machine.name, sh("rm -rf @{folder}", folder=self._filler_folder))
                 self.output_of(machine.name, sh("docker ps -q --filter status=paused | xargs -r docker unpause"))
 
     @property
-    def _fill_folder(self) -> str:
+    def _filler_folder(self) -> str:
         return f"{data_folder(self.book.params)}.{_FILL_SUFFIX}"
 
     # -- machines ----------------------------------------------------------------------------------------------
@@ -142,10 +142,10 @@ class DrillLab:
             raise CommandFailed(
                 f"a script failed on the lab machine {node}",
                 where=node,
-                seen=plain(done.output)[-500:],
+                seen=sanitize_text(done.output)[-500:],
                 next="swarmbook status PARAMS",
             )
-        return plain(done.output)
+        return sanitize_text(done.output)
 
     def output_of(self, node: str, script: Script) -> str:
         """Return the output of a script in a machine, or an empty string if it fails."""
@@ -155,7 +155,7 @@ class DrillLab:
             return ""
 
     @contextmanager
-    def cut(self, node: str, *, inwards: bool = True, outwards: bool = True) -> Iterator[None]:
+    def drop_traffic(self, node: str, *, inwards: bool = True, outwards: bool = True) -> Iterator[None]:
         """Drop a machine's traffic in one or both directions, including the traffic of its containers."""
 
         try:
@@ -192,14 +192,14 @@ for size in @{sizes}; do
   rm -f @{folder}/$n
 done
 for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folder}/rest | grep -q 'No space'; done""",
-            folder=self._fill_folder,
+            folder=self._filler_folder,
             sizes=[f"{2**power}M" for power in range(16, -1, -1)],
         )
         try:
             self.run(node, script)
             yield
         finally:
-            self.run(node, sh("rm -rf @{folder}", folder=self._fill_folder))
+            self.run(node, sh("rm -rf @{folder}", folder=self._filler_folder))
 
     def kill_engine(self, node: str) -> None:
         """Kill a machine's engine; systemd starts it again."""

@@ -6,7 +6,7 @@ import json
 import random
 from dataclasses import asdict
 
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
@@ -92,7 +92,7 @@ def result_checks(result: Result) -> list[Check]:
         Check("application", "slowest transfer", "-", _seconds(result.slowest_s), True),
         Check(
             "application", "reads that missed an acknowledged commit", "-",
-            f"{result.stale} of {many(result.reads, 'read')}", True,
+            f"{result.stale} of {format_count(result.reads, 'read')}", True,
         ),
         Check(
             "cluster", "two members took commits at once", "never",

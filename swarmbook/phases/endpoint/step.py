@@ -12,7 +12,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.haproxy import haproxy_cfg, published_port
-from swarmbook.components.firewall.ports import port_owner
+from swarmbook.components.firewall.ports import port_owner_script
 from swarmbook.components.galera.members import (
     ROLES,
     docker_ps_command,
@@ -174,7 +174,7 @@ def _containers_probe(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
 if [ -n "$c" ]; then docker inspect --format '{{.State.Health.Status}}' "$c" | as @{role}
 elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
             running=docker_ps_command(endpoint_service(params, role)),
-            holder=port_owner(published_port(params, role), endpoint_service(params, role)),
+            holder=port_owner_script(published_port(params, role), endpoint_service(params, role)),
             role=role,
             port=published_port(params, role),
         )

@@ -17,7 +17,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.engine.api import api_address, api_names, describe_api_access
 from swarmbook.components.engine.probe import DROP_IN, ENGINE, EngineState
 from swarmbook.components.engine.restart import restart, start_engine, start_error
-from swarmbook.components.engine.rollback import INVALID_SETTINGS, RESTORE_SETTINGS, VALIDATE, save_settings
+from swarmbook.components.engine.rollback import INVALID_SETTINGS, RESTORE_SETTINGS, VALIDATE, save_settings_script
 from swarmbook.components.engine.settings import (
     FOLDER,
     SETTINGS,
@@ -27,15 +27,15 @@ from swarmbook.components.engine.settings import (
     refuse_unsupported_driver,
     settings_for,
 )
-from swarmbook.components.host.distros import install_engine
+from swarmbook.components.host.distros import install_engine_commands
 from swarmbook.components.host.engine_data import MOUNT_POINT, require_supported_engine
-from swarmbook.components.host.ownership import claim
+from swarmbook.components.host.ownership import claim_node_script
 from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.monitoring.silences import planned_restart
-from swarmbook.components.swarm.autolock import refuse_key_to_worker, unlock_manager
+from swarmbook.components.swarm.autolock import require_listed_manager, unlock_manager
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Kind, Material, parse_deployed_software
+from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
 from swarmbook.model.health import OriginalEngineState, SwarmState
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
@@ -114,7 +114,7 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
     def _desired_engine(params: Params, node: Node, engine: EngineState, leaf: Leaf) -> DesiredEngine:
         _refuse_foreign_swarm(node.name, engine)
         if engine.swarm is SwarmState.LOCKED:
-            refuse_key_to_worker(params, node.name)
+            require_listed_manager(params, node.name)
         require_supported_engine(node.name, engine.version)
         refuse_unsupported_driver(node.name, params.storage_driver, engine.data_filesystem)
         driver = driver_for(params.storage_driver, engine.driver, engine.settings)
@@ -125,7 +125,7 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
             leaf,
             merge_settings(node.name, engine.settings, settings, engine.options),
             _drop_in_text(params, node, engine.start_line) if engine.start_line else None,
-            () if engine.version else tuple(install_engine(node.name, release, params.docker_source)),
+            () if engine.version else tuple(install_engine_commands(node.name, release, params.docker_source)),
         )
 
     def plan(self, wanted: DesiredEngines, seen: Mapping[str, EngineState]) -> list[Change]:
@@ -153,7 +153,8 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
             if not seen[host.name].drop_in:
                 host.run(
                     lines(
-                        sh("@!{claim} || exit", claim=claim(book.cluster.name)), _record_original_state(seen[host.name])
+                        sh("@!{claim} || exit", claim=claim_node_script(book.cluster.name)),
+                        _record_original_state(seen[host.name]),
                     )
                 )
             for change in hosts[host.name]:
@@ -198,7 +199,10 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
         return rows
 
     def materials(self, book: Book, wanted: DesiredEngines, seen: Mapping[str, EngineState]) -> list[Material]:
-        return [parse_deployed_software(name, Kind.SERVER, "docker", engine.version) for name, engine in seen.items()]
+        return [
+            parse_deployed_software(name, MaterialKind.SERVER, "docker", engine.version)
+            for name, engine in seen.items()
+        ]
 
     def assume(
         self, ahead: Forecast, params: Params, seen: Mapping[str, EngineState] | None
@@ -291,7 +295,7 @@ def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: En
 
 
 def _put_settings(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
-    host.run(save_settings())
+    host.run(save_settings_script())
     host.put(SETTINGS, desired.targets[host.name].settings)
     # Validate while the engine still runs with the old settings. An error found at startup would leave it down.
     if engine.active and (validation := host.run(VALIDATE, check=False)).exit == INVALID_SETTINGS:
@@ -326,7 +330,7 @@ was=@{was}
 def _put_drop_in(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     # Probe the start command now if the engine was not installed yet when it was observed.
     line = engine.start_line or host.ask(ENGINE).start_line
-    host.run(save_settings())
+    host.run(save_settings_script())
     host.put(DROP_IN, _drop_in_text(desired.params, host.node, line))
 
 

@@ -11,7 +11,7 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.firewall.host_firewall import add_rules, remove_rules, required_rules
 from swarmbook.components.firewall.nftables import FILES, FIREWALL, TABLE, FirewallState, rules_for, rules_hash
-from swarmbook.components.firewall.outside import outside_checks
+from swarmbook.components.firewall.outside import public_port_checks
 from swarmbook.components.firewall.ports import NODES_AND_CONTAINERS, AllowedSources, Port, cluster_ports
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, CheckTable, equal
@@ -88,7 +88,7 @@ def desired_firewalls(params: Params, nodes: Sequence[Node], states: Mapping[str
     return DesiredFirewalls(params.walled(), tuple(ports), clients, rules, host_rules)
 
 
-class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
+class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
     """Install or remove the nodes' firewalls.
 
     Raises:
@@ -180,7 +180,7 @@ class Build(Step[Mapping[str, FirewallState], DesiredFirewalls]):
         }
 
 
-build = Build()
+build = ConfigureFirewalls()
 
 
 def _run_each(book: Book, scripts: Mapping[str, Script]) -> None:
@@ -243,4 +243,4 @@ def from_outside(book: Book) -> CheckTable:
     """Check that the firewalls are active and that the cluster's ports are closed on public addresses."""
     firewalls = book.fleet.each(lambda host: host.ask(FIREWALL)) if book.params.walled() else {}
     rows = [firewall_check(host, firewall) for host, firewall in firewalls.items()]
-    return CheckTable([*rows, *outside_checks(book, before_wall=False)])
+    return CheckTable([*rows, *public_port_checks(book, before_wall=False)])

@@ -17,7 +17,7 @@ from swarmbook.components.galera.liveness import members_stable
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.positions import forget_positions
 from swarmbook.components.galera.probe import Galera, Member, no_serving_member_error
-from swarmbook.components.galera.stack import GaleraStack, document
+from swarmbook.components.galera.stack import GaleraStack, stack_document
 from swarmbook.components.galera.wait_synced import SyncWait, ask_members
 from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.preconditions import require_swarm
@@ -272,8 +272,8 @@ class MemberOperations:
     def _deploy(self, names: list[str]) -> None:
         self.synced.clear()
         cluster = self._params.mariadb_cluster_name
-        subset = document(self._desired, names)
-        stack.deploy(self._book, self._manager, cluster, document(self._desired), subset)
+        subset = stack_document(self._desired, names)
+        stack.deploy(self._book, self._manager, cluster, stack_document(self._desired), subset)
 
     def _remove_services(self, names: list[str]) -> None:
         services = [service_name(self._params, name) for name in names]

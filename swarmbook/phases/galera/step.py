@@ -24,7 +24,7 @@ from swarmbook.components.galera.probe import Galera, Member, Wsrep, member_prob
 from swarmbook.components.galera.scripts import initial_scripts
 from swarmbook.components.galera.settings import validate_settings
 from swarmbook.components.galera.sizing import machine_probe
-from swarmbook.components.galera.stack import GaleraStack, build_stack, document
+from swarmbook.components.galera.stack import GaleraStack, build_stack, stack_document
 from swarmbook.components.galera.states import show_state_timeline
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
@@ -195,7 +195,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
 
     def files(self, book: Book, wanted: GaleraStack) -> Mapping[str, str]:
         cluster = wanted.params.mariadb_cluster_name
-        return {f"stack-{cluster}.yaml": stack.render_file(wanted.cluster, cluster, document(wanted))}
+        return {f"stack-{cluster}.yaml": stack.render_file(wanted.cluster, cluster, stack_document(wanted))}
 
     def assume(self, ahead: Forecast, params: Params, seen: Galera | None) -> Galera:
         # Assume that new nodes have the Galera image, because phase 03 sends it before this step runs.

@@ -26,7 +26,7 @@ from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
 from swarmbook.components.galera.tables import check_replicated, unsafe_tables_probe
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.model.deployed import Kind, parse_deployed_software
+from swarmbook.model.deployed import MaterialKind, parse_deployed_software
 from swarmbook.phases.galera.accounts import account_drift_checks
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
@@ -93,7 +93,7 @@ def state(book: Book) -> CheckTable:
     # Debian's build reports "11.8.6-MariaDB-0+deb13u1 from Debian".
     versions = {name: report.version.partition(" ")[0] for name, report in reports.items()}
     book.transcript.record_materials(
-        parse_deployed_software(name, Kind.SERVER, "mariadb", version) for name, version in versions.items()
+        parse_deployed_software(name, MaterialKind.SERVER, "mariadb", version) for name, version in versions.items()
     )
     uuids = {report.status["wsrep_cluster_state_uuid"] for report in reports.values()}
     rows = []

@@ -22,7 +22,7 @@ from swarmbook.components.consul.tokens import (
     write_token,
 )
 from swarmbook.components.galera.members import docker_ps_command, service_name
-from swarmbook.components.monitoring.services import LOGIN, password_of, tokens
+from swarmbook.components.monitoring.services import LOGIN, consul_tokens, password_of
 from swarmbook.components.preconditions import require_consul
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -146,7 +146,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         )
 
     def want(self, book: Book, seen: AccessState) -> DesiredAccess:
-        return DesiredAccess(hash_password(password_of(book)), tokens(book))
+        return DesiredAccess(hash_password(password_of(book)), consul_tokens(book))
 
     def plan(self, wanted: DesiredAccess, seen: AccessState) -> list[Change]:
         changes = [

@@ -9,7 +9,7 @@ from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
 from swarmbook.components.monitoring.api import Series, prometheus
 from swarmbook.model.checks import Table
-from swarmbook.render.curves import Curve, curves
+from swarmbook.render.curves import Curve, draw_curves
 
 #: Each chart's title, query, unit, and the label that names its curves.
 CHARTS = (
@@ -45,7 +45,7 @@ def pictures(book: Book) -> Table:
                 Curve(each.labels.get(label, ""), [(at - now, value) for at, value in each.points]) for each in found
             ]
             if drawn:
-                show_picture(curves(drawn, title, unit), f"{title}: the table below")
+                show_picture(draw_curves(drawn, title, unit), f"{title}: the table below")
             rows += [[title, curve.name, *_min_max_and_last(each)] for curve, each in zip(drawn, found)]
     return Table(["metric", "node", "minimum", "maximum", "current"], rows)
 

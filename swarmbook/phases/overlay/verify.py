@@ -22,7 +22,7 @@ from swarmbook.phases.overlay.step import find_network
 _FULL_SIZE_RETRY_S = 10.0
 
 
-def undecided_pairs(
+def pairs_to_retry(
     results: Mapping[NodePair, PingResult], since: Mapping[NodePair, float], now: float
 ) -> list[NodePair]:
     """List the node pairs to ping again.
@@ -93,7 +93,7 @@ def _ping_until_decided(
         # Look up the endpoints in every round, because an update of the anchor replaces its containers.
         endpoints = find()
         targets: dict[str, dict[str, str]] = {}
-        for source, target in undecided_pairs(results, since, time.monotonic()):
+        for source, target in pairs_to_retry(results, since, time.monotonic()):
             targets.setdefault(source, {})[target] = endpoints[target].address
         answers = book.fleet.each(
             lambda host: host.ask(ping_probe(endpoints[host.name], targets[host.name], mtu)), targets
@@ -105,7 +105,7 @@ def _ping_until_decided(
                 results[source, target] = PingResult(before.small or result.small, result.full_size, result.oversized)
                 if result.small:
                     since.setdefault((source, target), now)
-        left = undecided_pairs(results, since, now)
+        left = pairs_to_retry(results, since, now)
         return not left, "; ".join(f"{source} cannot reach {target}" for source, target in left[:10])
 
     # Ignore a timeout, because the result table reports the pings that still fail.

@@ -14,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.host import layouts
-from swarmbook.components.host.disk_probe import Disk, second_disk
+from swarmbook.components.host.disk_probe import Disk, second_disk_probe
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.components.host.layouts import LAYOUTS, PHYSICAL_VOLUME, Layout
 from swarmbook.model.change import Action, Change, Word, by_host, refuse_unknown
@@ -73,7 +73,7 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
         if book.params.storage_layout == "existing":  # the disks are left alone, so skip the detection
 
             def probe_filesystem_only(host: Host) -> Disk:
-                return replace(host.ask(second_disk(named[host.name] or "/dev/null")), device="")
+                return replace(host.ask(second_disk_probe(named[host.name] or "/dev/null")), device="")
 
             return book.fleet.each(probe_filesystem_only)
         return book.fleet.each(lambda host: _probe_disk(host, named[host.name]))
@@ -156,7 +156,7 @@ def _desired_disk(params: Params, name: str, disk: Disk) -> DesiredDisk:
     elif content and content[0] != layouts.PARTITION_TABLE:
         # Keep the existing layout without a partition table. It was created when the kernel did not support partitions.
         whole_disk = True
-    missing = layout.layers_for(whole_disk)[len(layouts.complete_layers(content, unfinished)) :]
+    missing = layout.layers_for(whole_disk)[len(layouts.finished_layers(content, unfinished)) :]
     if missing:
         _require_layout_support(params, name, disk, layout, whole_disk)
     return DesiredDisk(layout, whole_disk, missing, wipe)
@@ -269,7 +269,7 @@ def _probe_disk(host: Host, device: str) -> Disk:
     attempts: list[Disk] = []
 
     def disk_is_present() -> tuple[bool, str]:
-        attempts.append(host.ask(second_disk(device)))
+        attempts.append(host.ask(second_disk_probe(device)))
         return not device or bool(attempts[-1].size), attempts[-1].absent
 
     with contextlib.suppress(WaitTimeout):  # Ignore a timeout, because planning reports the missing disk.
@@ -312,7 +312,7 @@ def _require_second_disk(name: str, disk: Disk) -> None:
 
 def _choose_layout(params: Params, name: str, disk: Disk) -> Layout:
     all_features = frozenset().union(*(layout.kernel_features for layout in LAYOUTS.values()))
-    layout = layouts.choose(
+    layout = layouts.choose_layout(
         params.storage_layout,
         tuple(all_features) if disk.kernel is None else disk.kernel,
         disk.content,

@@ -9,12 +9,12 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.host import layouts
-from swarmbook.components.host.disk_probe import Disk, second_disk
+from swarmbook.components.host.disk_probe import Disk, second_disk_probe
 from swarmbook.components.host.distros import FAMILIES, OS_RELEASE, Family, family_of, read_os_release
 from swarmbook.components.host.readiness import run_package_command
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.deployed import Kind, Material, parse_deployed_software
+from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
 from swarmbook.params import Params
 from swarmbook.phases.post_provision.disks import configured_devices, keeps_existing_filesystem
 from swarmbook.ssh.commands import Script, lines, sh
@@ -107,7 +107,7 @@ def _disk_tools(params: Params, host: str, disk: Disk) -> tuple[str, ...]:
         return ()
     all_features: set[str] = set().union(*(layout.kernel_features for layout in layouts.LAYOUTS.values()))
     kernel = tuple(all_features) if disk.kernel is None else disk.kernel
-    layout = layouts.choose(params.storage_layout, kernel, disk.content, disk.unfinished)
+    layout = layouts.choose_layout(params.storage_layout, kernel, disk.content, disk.unfinished)
     if layout is None:  # The kernel supports no disk layout. Ignore that here, because the disk step reports the error.
         return ()
     # Partitioning tools are not needed if the kernel cannot read partitions, or the disk already has its layout.
@@ -176,7 +176,7 @@ class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):
             system = host.ask(probe, timeout_s=params.wait_timeout)
             if params.storage_layout == "existing":
                 return system
-            disk = host.ask(second_disk(named[host.name]))
+            disk = host.ask(second_disk_probe(named[host.name]))
             return System(system.release, system.installed, system.updates, system.lists_age, disk)
 
         return book.fleet.each(observe_host)
@@ -220,10 +220,10 @@ class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):
             versions = host.ask(
                 _package_versions_probe(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout
             )
-            id, kind = release.get("ID", ""), Kind.DEB if family.name == "debian" else Kind.RPM
+            id, kind = release.get("ID", ""), MaterialKind.DEB if family.name == "debian" else MaterialKind.RPM
             # Debian testing has no version number.
             system = parse_deployed_software(
-                host.name, Kind.SERVER, id, release.get("VERSION_ID") or release.get("VERSION_CODENAME", "none")
+                host.name, MaterialKind.SERVER, id, release.get("VERSION_ID") or release.get("VERSION_CODENAME", "none")
             )
             return [system, *(parse_deployed_software(host.name, kind, *package, origin=id) for package in versions)]
 

@@ -44,7 +44,7 @@ class NodeListeners:
     ports: frozenset[tuple[str, int]]
 
 
-def _start_listeners(address: str, free: Sequence[Port]) -> Probe[NodeListeners]:
+def _start_listeners_probe(address: str, free: Sequence[Port]) -> Probe[NodeListeners]:
     """Start background listeners on the free ports of the node's private address."""
     tcp = [port for port in free if port.protocol == "tcp"]
     script = [
@@ -112,7 +112,7 @@ command -v ping >/dev/null && while read -r name at; do [ -z "$name" ] ||
 wait"""
 
 
-def _run_tests(
+def _link_tests_probe(
     own_name: str,
     tests: Sequence[LinkTest],
     addresses: Mapping[str, str],
@@ -153,7 +153,7 @@ true""",
     return Probe(sh("bash -c @{script} | as tries", script=script), read)
 
 
-def _received_datagrams(folder: str) -> Probe[frozenset[tuple[str, int]]]:
+def _received_datagrams_probe(folder: str) -> Probe[frozenset[tuple[str, int]]]:
     """Read the sender and the port of every datagram that has arrived so far."""
     script = sh(
         """touch @{folder} && cd @{folder} && for port in [0-9]*; do [ -e "$port" ] && sort -u "$port" | sed "s/^/$port /"; done | as arrived
@@ -178,7 +178,7 @@ done
 rm -rf "$dir\"""")
 
 
-def _stop_listeners(folder: str) -> Probe[None]:
+def _stop_listeners_probe(folder: str) -> Probe[None]:
     return Probe(sh("dir=@{folder}\n@!{clear}", folder=folder, clear=STOP_LISTENERS), lambda facts: None)
 
 
@@ -232,10 +232,12 @@ def check_links(
     listeners: dict[str, NodeListeners] = {}
 
     def listen(host: Host) -> None:
-        listeners[host.name] = host.ask(_start_listeners(addresses[host.name], free[host.name]), timeout_s=timeout_s)
+        listeners[host.name] = host.ask(
+            _start_listeners_probe(addresses[host.name], free[host.name]), timeout_s=timeout_s
+        )
 
     def stop_listening(host: Host) -> None:
-        host.ask(_stop_listeners(listeners[host.name].folder))
+        host.ask(_stop_listeners_probe(listeners[host.name].folder))
 
     try:
         fleet.each(listen, [name for name in addresses if free[name]])
@@ -246,7 +248,7 @@ def check_links(
         )
 
         def run_tests(host: Host) -> RoundResults:
-            probe = _run_tests(
+            probe = _link_tests_probe(
                 host.name,
                 sorted(links.pending[host.name]),
                 addresses,
@@ -262,7 +264,7 @@ def check_links(
             links.record_round(
                 answers,
                 fleet.each(
-                    lambda host: host.ask(_received_datagrams(listeners[host.name].folder), quiet=True), listeners
+                    lambda host: host.ask(_received_datagrams_probe(listeners[host.name].folder), quiet=True), listeners
                 ),
             )
             return links.finished, str(links)

@@ -8,10 +8,10 @@ from dataclasses import replace
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.text import format_size, many
+from swarmbook.base.text import format_count, format_size
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.firewall.outside import outside_checks
+from swarmbook.components.firewall.outside import public_port_checks
 from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.components.host.distros import family_of, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE, engine_too_old
@@ -78,7 +78,7 @@ def preflight_checks(
         not_yet_admitted = {
             other.name
             for other in nodes
-            if _blocked_until_admitted(
+            if _awaits_firewall_rules(
                 params, node, all_facts[other.name], link_results[node.name].closed_ports.get(other.name)
             )
         }
@@ -86,7 +86,7 @@ def preflight_checks(
     return rows
 
 
-def _blocked_until_admitted(params: Params, node: Node, other: NodeFacts, closed: Sequence[Port] | None) -> bool:
+def _awaits_firewall_rules(params: Params, node: Node, other: NodeFacts, closed: Sequence[Port] | None) -> bool:
     """Tell whether another node's firewall blocks this node only because notebook 03 has not added its rules yet.
 
     This covers swarmbook's own firewall, and a ufw or firewalld that notebook 03 configures.
@@ -256,7 +256,7 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
             "unique address and host key",
             f"the same as {', '.join(duplicates)}"
             if duplicates
-            else f"shared with none of {many(len(others), 'node')}",
+            else f"shared with none of {format_count(len(others), 'node')}",
             not duplicates,
             "check whether the host is listed twice; if it is a clone: rm /etc/ssh/ssh_host_*; ssh-keygen -A",
         ),
@@ -284,7 +284,7 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
             "-",
             f"no DNS response within {DNS_TIMEOUT_S} s for {', '.join(facts.timed_out_names)}: downloads will fail; check /etc/resolv.conf"
             if facts.timed_out_names
-            else f"{many(len(others), 'name')} asked, each answered within {DNS_TIMEOUT_S} s",
+            else f"{format_count(len(others), 'name')} asked, each answered within {DNS_TIMEOUT_S} s",
             True,
         ),
         _check_with_fix(
@@ -420,11 +420,9 @@ def _link_checks(
     ]
     if others:
         unknown = [name for name in others if name not in link_results.full_size_arrived]
-        passes = f"{link_results.mtu} bytes, to {many(len(others), 'node')}"
+        passes = f"{link_results.mtu} bytes, to {format_count(len(others), 'node')}"
         if unknown:
-            passes = (
-                f"not tried to {len(unknown)} of {many(len(others), 'node')}: ping is missing, or too slow to answer"
-            )
+            passes = f"not tried to {len(unknown)} of {format_count(len(others), 'node')}: ping is missing, or too slow to answer"
         rows.append(
             _check_with_fix(
                 node,
@@ -473,4 +471,4 @@ def preflight(book: Book) -> CheckTable:
     rows = preflight_checks(
         book.params, nodes, all_facts, {node.name: link_results.get(node.name, LinkResults()) for node in nodes}
     )
-    return CheckTable([*rows, *outside_checks(book, before_wall=True)])
+    return CheckTable([*rows, *public_port_checks(book, before_wall=True)])

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from swarmbook.components.firewall.host_firewall import ACTIVE_FIREWALL
 from swarmbook.components.firewall.nftables import ADMITTED_NODES
 from swarmbook.components.host.distros import ENGINE_PACKAGES, OS_RELEASE, read_os_release
-from swarmbook.components.host.engine_data import INSTALLED_VERSION, candidate_version
+from swarmbook.components.host.engine_data import INSTALLED_VERSION, candidate_version_script
 from swarmbook.components.host.esp import HAS_ESP
 from swarmbook.components.host.ownership import PRINT_CLUSTER_NAME
 from swarmbook.components.host.readiness import LOCK_HOLDERS_SCRIPT, PACKAGE_LOCK_HOLDERS
@@ -190,7 +190,7 @@ def node_facts_probe(others: Sequence[str], clock: Callable[[], float] = time.ti
             clear=STOP_LISTENERS,
             netfilter=NETFILTER_SCRIPT,
             installed=INSTALLED_VERSION,
-            candidate=candidate_version(ENGINE_PACKAGES["system"]),
+            candidate=candidate_version_script(ENGINE_PACKAGES["system"]),
             owner=PRINT_CLUSTER_NAME,
             host_firewall=ACTIVE_FIREWALL,
             packages=LOCK_HOLDERS_SCRIPT,

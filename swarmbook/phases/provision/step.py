@@ -18,7 +18,7 @@ from swarmbook.base.errors import (
     UsageError,
     WaitTimeout,
 )
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -162,7 +162,7 @@ def price(book: Book) -> Table:
     digits = 2 if monthly else 3
     rows = [[o.name, o.what, f"{cost:.{digits}f}" if o.priced else "not known"] for o, cost in zip(offers, costs)]
     known = all(o.priced for o in offers)
-    total = ["all", many(len(offers), "machine"), f"{sum(costs):.{digits}f}" if known else "not known"]
+    total = ["all", format_count(len(offers), "machine"), f"{sum(costs):.{digits}f}" if known else "not known"]
     return Table(["node", "machine", "per month" if monthly else "per hour"], [*rows, total])
 
 

@@ -62,7 +62,7 @@ def collect_states(
                 )
         states.update(book.fleet.each(probe, [name for name in params.members() if name in book.fleet.hosts]))
         # Do not contact unreachable nodes again in this run, not even for the cluster's lease.
-        book.fleet.leave_out([name for name, each in states.items() if not each.reachable])
+        book.fleet.remove_hosts([name for name, each in states.items() if not each.reachable])
         unreadable = [name for name, each in states.items() if each.unreadable]
         no_position = [
             name

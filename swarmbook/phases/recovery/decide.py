@@ -2,7 +2,7 @@
 
 This module does no I/O.
 
-The rule is :func:`swarmbook.agent.history.choose`, which the members themselves follow. This module adds what only the
+The rule is :func:`swarmbook.agent.history.choose_bootstrap_member`, which the members themselves follow. This module adds what only the
 control host knows: the positions that swarmbook recorded while the members were serving.
 """
 
@@ -11,10 +11,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.agent.history import NO_POSITION, Condition, Data, Fork, Position, choose, divergence_point
-from swarmbook.base.text import join_with_verb, many
+from swarmbook.agent.history import (
+    NO_POSITION,
+    DatadirCondition,
+    DatadirState,
+    Fork,
+    Position,
+    choose_bootstrap_member,
+    divergence_point,
+)
+from swarmbook.base.text import format_count, join_with_verb
 
-__all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "lost_transactions", "overrule"]
+__all__ = ["Loss", "MemberState", "Position", "Verdict", "decide", "force_member", "lost_transactions"]
 
 
 @dataclass(frozen=True)
@@ -61,11 +69,15 @@ class MemberState:
         return self.data and not self.transfer_interrupted and self.position is not None
 
     @property
-    def as_data(self) -> Data:
+    def as_data(self) -> DatadirState:
         """The member's data state, in the form that its supervisor reports."""
         if self.usable:
-            return Data(Condition.UNSAFE if self.unsafe else Condition.SOUND, self.position, self.forks)
-        return Data(Condition.NONE, self.position_before_transfer if self.transfer_interrupted else None, self.forks)
+            return DatadirState(
+                DatadirCondition.UNSAFE if self.unsafe else DatadirCondition.SOUND, self.position, self.forks
+            )
+        return DatadirState(
+            DatadirCondition.NONE, self.position_before_transfer if self.transfer_interrupted else None, self.forks
+        )
 
 
 @dataclass(frozen=True)
@@ -80,7 +92,9 @@ class Loss:
 
     def __str__(self) -> str:
         return (
-            "an unknown number of transactions" if self.transactions is None else many(self.transactions, "transaction")
+            "an unknown number of transactions"
+            if self.transactions is None
+            else format_count(self.transactions, "transaction")
         )
 
 
@@ -128,7 +142,9 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
     if not known and all(member.reachable and not member.data for member in members.values()):
         return Verdict(why="no member has data; phase 07 bootstraps the cluster")
     order = sorted(members, key=lambda name: (name != preferred, not members[name].running_non_primary))
-    choice = choose({name: members[name].as_data if members[name].reachable else None for name in order})
+    choice = choose_bootstrap_member(
+        {name: members[name].as_data if members[name].reachable else None for name in order}
+    )
     if not choice.best:
         return Verdict(refused=choice.obstacles)
     best = members[choice.best].position
@@ -140,7 +156,7 @@ def decide(members: Mapping[str, MemberState], known: Mapping[str, Position], pr
     return _verdict_for(members, choice.best, f"no other member is ahead of its position {best}")
 
 
-def overrule(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Verdict:
+def force_member(members: Mapping[str, MemberState], known: Mapping[str, Position], name: str) -> Verdict:
     """Continue from the member that an operator has chosen, and count the lost transactions. See :func:`decide`."""
     verdict = decide(members, known, name)
     if verdict.chosen == name or not (verdict.chosen or verdict.refused):
@@ -191,7 +207,7 @@ def _verdict_for(members: Mapping[str, MemberState], chosen: str, why: str, loss
     assert position is not None
     behind = {
         name: position.seqno - member.position.seqno
-        if loss is None and member.as_data.condition is Condition.SOUND
+        if loss is None and member.as_data.condition is DatadirCondition.SOUND
         and member.position and member.position.uuid == position.uuid
         else None
         for name, member in members.items()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from swarmbook.components.backup.last_transaction import last_transaction
+from swarmbook.components.backup.last_transaction import last_transaction_command
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import Params
@@ -31,7 +31,7 @@ def innodb_position_probe(params: Params, node: str, image: str) -> Probe[Positi
         folder=folder,
         running=docker_ps_command(service_name(params, node)),
         image=image,
-        asked=last_transaction(params, f"swarmbook-ask-{service_name(params, node)}", f"{folder}/data", image),
+        asked=last_transaction_command(params, f"swarmbook-ask-{service_name(params, node)}", f"{folder}/data", image),
     )
     return Probe(script, _parse_position)
 

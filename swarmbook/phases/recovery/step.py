@@ -21,7 +21,7 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.recovery.collect import collect_states
-from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, lost_transactions, overrule
+from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, force_member, lost_transactions
 from swarmbook.phases.recovery.probe import known_positions, member_state_probe
 from swarmbook.ssh.commands import sh
 
@@ -102,7 +102,7 @@ class Recover(Step[Outage, Verdict]):
                 next="swarmbook recover PARAMS --member NODE",
                 code=Code.NODE_UNKNOWN,
             )
-        return overrule(seen.members, seen.known_positions, requested)
+        return force_member(seen.members, seen.known_positions, requested)
 
     def plan(self, wanted: Verdict, seen: Outage) -> list[Change]:
         if wanted.refused:
@@ -209,7 +209,7 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
         members = collect_states(book, 0, held=True)
         if any(member.serves for member in members.values()):
             return
-        verdict = overrule(members, seen.known_positions, name)
+        verdict = force_member(members, seen.known_positions, name)
         running = any(member.supervised and not member.held for member in members.values())
         if running or verdict.chosen != name or _loss_confirmation(verdict) not in ("", _loss_confirmation(wanted)):
             raise WorldError(

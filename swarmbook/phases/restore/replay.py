@@ -20,7 +20,7 @@ from swarmbook.components.backup.fetch import (
     send_to_node,
     stream_segment,
 )
-from swarmbook.components.backup.last_transaction import last_transaction
+from swarmbook.components.backup.last_transaction import last_transaction_command
 from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
@@ -119,7 +119,7 @@ def restored_position_probe(params: Params, name: str, folder: str, image: str) 
 
     The result has the form ``UUID:SEQNO,GTID``, or is empty if the engine reports no transaction.
     """
-    command_line = last_transaction(params, name, folder, image, BACKUP_SETTINGS)
+    command_line = last_transaction_command(params, name, folder, image, BACKUP_SETTINGS)
 
     def read(facts: Facts) -> str:
         output = "".join(facts["position"]).strip()

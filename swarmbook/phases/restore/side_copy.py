@@ -8,7 +8,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
-from swarmbook.components.backup.fetch import cleanup_command, fetch, require_room
+from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space
 from swarmbook.components.backup.repository import repository_of
 from swarmbook.components.backup.table_copy import Database, copy_tables
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
@@ -92,7 +92,9 @@ class RestoreCopy(Step[_CopyState, Params]):
                 where="restore_into",
                 next=f"choose a new name: swarmbook restore PARAMS --only {wanted.restore_only} --into NAME",
             )
-        require_room({seen.node: seen.free - (2 * seen.replay_plan.size if seen.replay_plan else 0)}, seen.snapshot, {})
+        require_free_space(
+            {seen.node: seen.free - (2 * seen.replay_plan.size if seen.replay_plan else 0)}, seen.snapshot, {}
+        )
         source = " up to ".join(filter(None, [f"snapshot {seen.snapshot.short_id}", wanted.restore_to]))
         return [Change(seen.node, Action.RESTORE_COPY, (wanted.restore_only, _target_database(wanted), source))]
 

@@ -14,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.binlog import Reader
-from swarmbook.components.backup.fetch import fetch, read_segment, require_room, require_series
+from swarmbook.components.backup.fetch import fetch, read_segment, require_free_space, require_series
 from swarmbook.components.backup.repository import (
     contents_to_restore,
     describe_snapshot,
@@ -168,7 +168,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
         replaced = {name: directory.replaced for name, directory in directories}
         # Double the logs' size, because the replaying server writes its own binary log.
         logs = 2 * seen.replay_plan.size if isinstance(seen.replay_plan, RestorePlan) else 0
-        require_room({name: directory.free - logs for name, directory in directories}, snapshot, replaced)
+        require_free_space({name: directory.free - logs for name, directory in directories}, snapshot, replaced)
         first = seen.restore_node
         changes = [Change(first, Action.IMAGES, ("MariaDB's image",))] if first in seen.without_image else []
         changes += [

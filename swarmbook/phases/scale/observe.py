@@ -8,7 +8,7 @@ from functools import partial
 
 from swarmbook.book.book import Book
 from swarmbook.components.backup.services import backup_stack
-from swarmbook.components.consul.api import api, retry_if_leader
+from swarmbook.components.consul.api import api, retry_if_leader_exists
 from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.components.galera.stack import member_secret_names
 from swarmbook.components.preconditions import require_swarm
@@ -71,7 +71,7 @@ def raft_peers(book: Book, name: str) -> dict[str, bool]:
     """
     consul = api(book, name)
     fetch = partial(consul.get, "operator/raft/configuration")
-    found = retry_if_leader(book, consul, "Consul lists its Raft peers", fetch)["Servers"]
+    found = retry_if_leader_exists(book, consul, "Consul lists its Raft peers", fetch)["Servers"]
     return {str(peer["Node"]): peer["Voter"] is True for peer in found}
 
 

@@ -14,7 +14,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
 from swarmbook.components.galera.members import service_name, sql_command
-from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login, source_of
+from swarmbook.components.galera.replication_source import Source, gtid_domain_id, replication_login, source_of
 from swarmbook.components.galera.users import Login, logins_probe
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
@@ -171,7 +171,7 @@ def observe_pair(book: Book) -> ReplicationPair:
             next="set standby_of; then: swarmbook standby PARAMS",
             code=Code.STANDBY_OF_NOTHING,
         )
-    standby, why = observe_cluster(book, gtid_number(book.params))
+    standby, why = observe_cluster(book, gtid_domain_id(book.params))
     if not standby.members or not any(result.term for result in standby.agents.values()):
         raise OutOfOrder(
             "the standby cluster and its endpoint must be deployed first",

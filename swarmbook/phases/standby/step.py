@@ -11,7 +11,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.galera.members import member_name, sql_command
-from swarmbook.components.galera.replication_source import gtid_number, replication_login
+from swarmbook.components.galera.replication_source import gtid_domain_id, replication_login
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
@@ -80,7 +80,7 @@ def _join_gtids(*lists: str) -> str:
     return ",".join(each for each in lists if each)
 
 
-class FollowSource(Step[ReplicationPair, DesiredReplication]):
+class StartReplication(Step[ReplicationPair, DesiredReplication]):
     """Start replicating from the source on the elected member, and make all members read-only.
 
     Raises:
@@ -150,7 +150,7 @@ class FollowSource(Step[ReplicationPair, DesiredReplication]):
 
     def _wait_until_replicating(self, book: Book, wanted: DesiredReplication) -> None:
         def poll() -> tuple[bool, str]:
-            standby, _ = observe_cluster(book, gtid_number(book.params))
+            standby, _ = observe_cluster(book, gtid_domain_id(book.params))
             writer = standby.agents.get(standby.writer_node(wanted.params))
             replica = writer.replica if writer is not None else None
             state = "no member is replicating" if replica is None else f"{replica.state} {replica.error}".strip()
@@ -187,7 +187,7 @@ class FollowSource(Step[ReplicationPair, DesiredReplication]):
         ]
 
 
-follow = FollowSource()
+follow = StartReplication()
 
 
 def _source_name(seen: ReplicationPair) -> str:

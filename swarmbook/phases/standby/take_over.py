@@ -11,7 +11,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.galera.members import member_name
-from swarmbook.components.galera.replication_source import gtid_number
+from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import highest_seqno
@@ -112,7 +112,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
                 )
 
         def poll() -> tuple[bool, str]:
-            standby, _ = observe_cluster(book, gtid_number(book.params))
+            standby, _ = observe_cluster(book, gtid_domain_id(book.params))
             return len(standby.writable_nodes) == 1, f"open: {', '.join(standby.writable_nodes) or 'none'}"
 
         wait_for(
@@ -205,7 +205,7 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
         try:
             if must_fence:
                 # When the source becomes the standby, it must skip this cluster's earlier transactions.
-                own_domain = gtid_number(book.params)
+                own_domain = gtid_domain_id(book.params)
                 write_source_row(
                     source_side,
                     seen.upstream,
@@ -246,7 +246,7 @@ def _wait_until_applied(book: Book, domain: int, last: int, wanted: DesiredPromo
     """Wait until the standby has applied transaction ``last`` and everything that it has received."""
 
     def poll() -> tuple[bool, str]:
-        standby, _ = observe_cluster(book, gtid_number(book.params))
+        standby, _ = observe_cluster(book, gtid_domain_id(book.params))
         writer = standby.agents.get(standby.writer_node(wanted.params))
         received = (
             highest_seqno(writer.replica.received, domain) if writer is not None and writer.replica is not None else 0

@@ -15,7 +15,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.host.ownership import claim, record_new_swarm
+from swarmbook.components.host.ownership import claim_node_script, record_new_swarm
 from swarmbook.components.swarm.autolock import configure_autolock
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE, LocalSwarmState
 from swarmbook.components.swarm.state import NEW_JOIN_TOKENS, Swarm, is_excluded, is_not_ready, observe
@@ -127,7 +127,9 @@ class Form(Step[Swarm, Params]):
                 book.fleet[leader].run(lines(sh("set -e"), *removals))
             joins = todo.take(Action.JOIN_SWARM)
             if claimed := [change.host for change in (*todo.take(Action.RECORD_SWARM), *joins)]:
-                record = claim(book.cluster.name, seen.id or book.fleet[leader].ask(LOCAL_SWARM_STATE).swarm)
+                record = claim_node_script(
+                    book.cluster.name, seen.id or book.fleet[leader].ask(LOCAL_SWARM_STATE).swarm
+                )
                 book.fleet.each(lambda host: host.run(record), claimed)
             if joins:
                 _join_all(book, joins, address, leader)

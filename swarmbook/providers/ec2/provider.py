@@ -24,7 +24,7 @@ from swarmbook.base.errors import (
     WaitTimeout,
     WorldError,
 )
-from swarmbook.base.text import many
+from swarmbook.base.text import format_count
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.model.change import Action, Change
@@ -237,7 +237,9 @@ class Ec2Provider:
         self.architecture()
         params = self._book.params
         zones = (
-            many(len({subnet.zone for subnet in self._subnets}), "zone") if self._subnets else "not spread over zones"
+            format_count(len({subnet.zone for subnet in self._subnets}), "zone")
+            if self._subnets
+            else "not spread over zones"
         )
         kind, image = self._instance_type(params.ec2_type), self._image_choice.image
         what = (

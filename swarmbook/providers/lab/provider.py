@@ -16,7 +16,7 @@ from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.host_engine import check_engine_available, ensure_engine, running_engine
 from swarmbook.docker.local import local_engine_environment
 from swarmbook.images import Recipe, ensure_image, has_verified_image, node_image
-from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned, recipe_of, with_deployed_version
+from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned_tag, recipe_of, with_deployed_version
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
@@ -197,7 +197,7 @@ class LabProvider(Provider):
             return ensure_image(engine, machine)[0]
 
         def prepare(recipe: Recipe) -> tuple[str, bool]:
-            tag = pinned(folder, recipe)
+            tag = pinned_tag(folder, recipe)
             if tag == recipe.tag:
                 return ensure_image(engine, with_deployed_version(folder, recipe, [engine]))
             # Never rebuild a pinned image that is missing here. The existing nodes supply it instead.
@@ -226,9 +226,9 @@ class LabProvider(Provider):
         return list(fan_out(lambda name: self._machines.node(name, timeout_s), {name: name for name in names}).values())
 
     def doomed(self) -> list[str]:
-        return machines.resources() if (machines := self.existing()) is not None else []
+        return machines.resources() if (machines := self.existing_machines()) is not None else []
 
-    def existing(self) -> Machines | None:
+    def existing_machines(self) -> Machines | None:
         """Return the existing lab, or None if no machines can exist.
 
         Raises:
@@ -250,16 +250,16 @@ class LabProvider(Provider):
         return machines
 
     def parts(self, names: Sequence[str]) -> list[tuple[str, str]]:
-        machines = self.existing()
+        machines = self.existing_machines()
         return [] if machines is None else [(name, part) for name in names for part in machines.resources_of(name)]
 
     def remove(self, names: Sequence[str]) -> None:
-        if (machines := self.existing()) is not None:
+        if (machines := self.existing_machines()) is not None:
             image = node_image(machines.engine)
             fan_out(lambda name: machines.remove(name, image), {name: name for name in names})
 
     def destroy(self) -> list[str]:
-        machines = self.existing()
+        machines = self.existing_machines()
         if machines is None:
             return []
         return machines.destroy(node_image(machines.engine))

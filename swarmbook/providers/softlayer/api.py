@@ -114,7 +114,7 @@ class SoftLayerApi:
 
     # -- reads -------------------------------------------------------------------------------------------------
 
-    def offering(self) -> Offering:
+    def order_options(self) -> Offering:
         """Return the available datacenters and operating systems."""
         response = self._read(
             "the available order options", lambda: self._client.call("Virtual_Guest", "getCreateObjectOptions")

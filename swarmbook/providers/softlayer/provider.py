@@ -181,7 +181,7 @@ class SoftLayerProvider:
         Options that the account does not offer are reported before anything is ordered.
         """
         spec = self._spec(self._book.params.nodes[0])
-        offering = self._api.offering()
+        offering = self._api.order_options()
         for name, value, offered in (
             ("sl_region", spec.datacenter, offering.datacenters),
             ("sl_os", spec.os_code, offering.systems),

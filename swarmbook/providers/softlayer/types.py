@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.ssh.probe import address, number
 
 #: The maximum length of a text field.
@@ -17,7 +17,7 @@ _MAX_ENTRIES = 1000
 
 def parse_text(text: object) -> str:
     """Sanitize a text field from the API. Any user of the account can set many of these fields."""
-    clean = plain(str(text))
+    clean = sanitize_text(str(text))
     if len(clean) > _MAX_TEXT_LENGTH:
         raise ValueError(f"text too long ({len(clean)} characters): {clean[:80]!r}")
     return clean

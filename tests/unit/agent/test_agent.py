@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from swarmbook.agent.agent import Agent, _synced_candidates
-from swarmbook.agent.election import MemberId, Row
+from swarmbook.agent.election import ElectionRow, MemberId
 from swarmbook.agent.election_sql import Poll
 from swarmbook.agent.evs_timeouts import GROUP_STABLE_AFTER_S
 from swarmbook.agent.peers import is_synced
@@ -42,7 +42,9 @@ def agent() -> Agent:
 def poll(*, asked: str = "", synced: bool = True) -> Poll:
     members = (A, B, C, D)
     addresses = {member.name: f"10.0.0.{number}" for number, member in enumerate(members, 1)}
-    return Poll(A, True, synced, not synced, False, members, Row(1, A, asked), True, view_id="one", addresses=addresses)
+    return Poll(
+        A, True, synced, not synced, False, members, ElectionRow(1, A, asked), True, view_id="one", addresses=addresses
+    )
 
 
 def test_a_member_without_an_address_is_not_synced() -> None:
@@ -143,14 +145,14 @@ def test_the_reader_health_check_drains_a_donor_and_uses_the_writer_only_as_a_la
 ):
     subject = agent()
     subject.writer_tasks.other_readers_exist = others_read
-    subject._publish_status(Poll(A, True, synced, not synced, writer != A, (A, B), Row(1, writer), True))
+    subject._publish_status(Poll(A, True, synced, not synced, writer != A, (A, B), ElectionRow(1, writer), True))
     assert subject.publisher.answer("/reader", "galera")[0] == code
     assert subject.publisher.answer("/reader")[0] == (200 if synced else 503), "other agents ask whether it is Synced"
 
 
 def test_a_member_stops_acting_as_the_replica_as_soon_as_it_hands_over_the_writer_role(monkeypatch):
     subject, roles = agent(), []
-    polls = iter([poll(asked=B.name), replace(poll(), row=Row(2, B), read_only=True)])
+    polls = iter([poll(asked=B.name), replace(poll(), row=ElectionRow(2, B), read_only=True)])
     monkeypatch.setattr("swarmbook.agent.agent.is_synced", lambda address: True)
     monkeypatch.setattr(subject, "_poll", lambda causal: next(polls))
     monkeypatch.setattr(subject, "_hand_over", lambda *_: None)

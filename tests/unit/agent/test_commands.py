@@ -17,14 +17,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.agent import peers, publisher
-from swarmbook.agent.history import Condition, Data, Position
+from swarmbook.agent.history import DatadirCondition, DatadirState, Position
 from swarmbook.agent.stalls import Progress
 from swarmbook.agent.startup import Decision, Report, State
 from swarmbook.agent.status import Status
 
 UUID = "11111111-2222-3333-4444-555555555555"
 TICKET = "aaaaaaaa-2222-3333-4444-555555555555"
-DATA = Data(Condition.UNSAFE, Position(UUID, 7), ((Position(UUID, 3), "19"),))
+DATA = DatadirState(DatadirCondition.UNSAFE, Position(UUID, 7), ((Position(UUID, 3), "19"),))
 RESUMING = Report("a", State.RESUMING, TICKET, ("a", "b"), DATA, UUID, (("a", TICKET),), address="10.0.0.1")
 
 
@@ -63,7 +63,7 @@ def test_the_metrics_name_the_missing_member_and_count_diverged_datadirs(member,
 
 def test_a_member_of_release_0_1_0_can_be_joined_but_reports_no_position():
     old = {"member": "a", "primary": True, "fresh": True, "reader": True, "view": None, "forks": [f"{UUID}:3:19"]}
-    assert read(old) == Report("a", State.PRIMARY, data=Data(forks=DATA.forks), synced=True, address="10.0.0.1")
+    assert read(old) == Report("a", State.PRIMARY, data=DatadirState(forks=DATA.forks), synced=True, address="10.0.0.1")
     waiting = read(old | {"primary": False})
     assert waiting.state is State.WAITING and not waiting.ticket
 

@@ -16,10 +16,10 @@ from swarmbook.agent.election import (
     SWITCHOVER_TIMEOUT_S,
     Action,
     Decision,
+    ElectionRow,
+    ElectionState,
     MemberId,
-    Memory,
     Observation,
-    Row,
     decide,
 )
 from swarmbook.agent.replica import ReplicationSource
@@ -32,7 +32,7 @@ SOURCE = ReplicationSource("far/galera", (), "", "")
 
 def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observation:
     """Return what a Synced member observes in a three-member cluster where only the writer is writable."""
-    row = Row(7, writer) if writer is not None else None
+    row = ElectionRow(7, writer) if writer is not None else None
     defaults = {
         "primary": True,
         "synced": True,
@@ -48,63 +48,68 @@ def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observ
     ("observation", "memory", "action"),
     [
         # Without an election, every member becomes writable after a causal read.
-        (observed(A, None), Memory(), Action.OPEN),
-        (observed(A, None, row_is_current=False), Memory(), Action.CAUSAL_READ),
-        (observed(A, None, read_only=False), Memory(), Action.NOTHING),
+        (observed(A, None), ElectionState(), Action.OPEN),
+        (observed(A, None, row_is_current=False), ElectionState(), Action.CAUSAL_READ),
+        (observed(A, None, read_only=False), ElectionState(), Action.NOTHING),
         # The writer is writable, and the others are fenced.
-        (observed(A, A), Memory(), Action.NOTHING),
-        (observed(A, A, read_only=True), Memory(), Action.OPEN),
-        (observed(A, A, read_only=True, row_is_current=False), Memory(), Action.CAUSAL_READ),
-        (observed(A, A, row_is_current=False), Memory(), Action.CAUSAL_READ),
-        (observed(B, A), Memory(), Action.NOTHING),
+        (observed(A, A), ElectionState(), Action.NOTHING),
+        (observed(A, A, read_only=True), ElectionState(), Action.OPEN),
+        (observed(A, A, read_only=True, row_is_current=False), ElectionState(), Action.CAUSAL_READ),
+        (observed(A, A, row_is_current=False), ElectionState(), Action.CAUSAL_READ),
+        (observed(B, A), ElectionState(), Action.NOTHING),
         # A standby elects a writer and hands over as usual, but all members stay read-only.
-        (observed(A, A, following=SOURCE), Memory(), Action.FENCE),
-        (observed(A, A, following=SOURCE, read_only=True), Memory(), Action.NOTHING),
-        (observed(B, A, following=SOURCE), Memory(), Action.NOTHING),
-        (observed(A, A, following=SOURCE, read_only=True, row=Row(7, A, C.name)), Memory(candidates=(B.name, C.name)), Action.HAND_OVER),
-        (observed(B, A, read_only=False), Memory(), Action.FENCE),
+        (observed(A, A, following=SOURCE), ElectionState(), Action.FENCE),
+        (observed(A, A, following=SOURCE, read_only=True), ElectionState(), Action.NOTHING),
+        (observed(B, A, following=SOURCE), ElectionState(), Action.NOTHING),
+        (observed(A, A, following=SOURCE, read_only=True, row=ElectionRow(7, A, C.name)), ElectionState(candidates=(B.name, C.name)), Action.HAND_OVER),
+        (observed(B, A, read_only=False), ElectionState(), Action.FENCE),
         # A member that is non-primary or not Synced is fenced, even if the election row names it as the writer.
-        (observed(A, A, primary=False), Memory(), Action.FENCE),
-        (observed(A, A, primary=False, read_only=True), Memory(), Action.NOTHING),
-        (observed(A, A, synced=False), Memory(), Action.FENCE),
+        (observed(A, A, primary=False), ElectionState(), Action.FENCE),
+        (observed(A, A, primary=False, read_only=True), ElectionState(), Action.NOTHING),
+        (observed(A, A, synced=False), ElectionState(), Action.FENCE),
         # The writer hands over on request, when stopping or as a donor, and only to a Synced member.
-        (observed(A, A, row=Row(7, A, C.name)), Memory(candidates=(B.name, C.name)), Action.HAND_OVER),
-        (observed(A, A, row=Row(7, A, C.name)), Memory(candidates=(B.name,)), Action.NOTHING),
-        (observed(A, A, row=Row(7, A, C.name)), Memory(candidates=(B.name,), pending_switchover=(B.name, 0.0)), Action.NOTHING),
-        (observed(A, A, row=Row(7, A, C.name)), Memory(candidates=(B.name,), pending_switchover=(C.name, 100 - SWITCHOVER_TIMEOUT_S)), Action.CANCEL_SWITCHOVER),
-        (observed(A, A, row=Row(7, A, "galera-x")), Memory(candidates=(B.name, "galera-x")), Action.CANCEL_SWITCHOVER),
-        (observed(A, A), Memory(stopping=True), Action.HAND_OVER),
-        (observed(B, A), Memory(stopping=True), Action.NOTHING),
-        (observed(A, A, synced=False, donor=True), Memory(unsynced_since=0.0, candidates=(B.name,)), Action.HAND_OVER),
-        (observed(A, A, synced=False, donor=True), Memory(unsynced_since=0.0), Action.NOTHING),
-        (observed(A, A, synced=False, donor=True), Memory(unsynced_since=100 - MAX_UNSYNCED_S / 2, candidates=(B.name,)), Action.NOTHING),
+        (observed(A, A, row=ElectionRow(7, A, C.name)), ElectionState(candidates=(B.name, C.name)), Action.HAND_OVER),
+        (observed(A, A, row=ElectionRow(7, A, C.name)), ElectionState(candidates=(B.name,)), Action.NOTHING),
+        (observed(A, A, row=ElectionRow(7, A, C.name)), ElectionState(candidates=(B.name,), pending_switchover=(B.name, 0.0)), Action.NOTHING),
+        (observed(A, A, row=ElectionRow(7, A, C.name)), ElectionState(candidates=(B.name,), pending_switchover=(C.name, 100 - SWITCHOVER_TIMEOUT_S)), Action.CANCEL_SWITCHOVER),
+        (observed(A, A, row=ElectionRow(7, A, "galera-x")), ElectionState(candidates=(B.name, "galera-x")), Action.CANCEL_SWITCHOVER),
+        (observed(A, A), ElectionState(stopping=True), Action.HAND_OVER),
+        (observed(B, A), ElectionState(stopping=True), Action.NOTHING),
+        (observed(A, A, synced=False, donor=True), ElectionState(unsynced_since=0.0, candidates=(B.name,)), Action.HAND_OVER),
+        (observed(A, A, synced=False, donor=True), ElectionState(unsynced_since=0.0), Action.NOTHING),
+        (observed(A, A, synced=False, donor=True), ElectionState(unsynced_since=100 - MAX_UNSYNCED_S / 2, candidates=(B.name,)), Action.NOTHING),
         # After a grace period, members claim a lost writer's role in the order of the Galera view.
         # If the election row names no writer, the role is claimed at once.
-        (observed(B, A, view=(B, C)), Memory(), Action.NOTHING),
-        (observed(B, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.CLAIM),
-        (observed(B, A, view=(B, C)), Memory(writer_absent=(6, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
-        (observed(C, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
-        (observed(C, A, view=(B, C)), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S - CLAIM_STAGGER_S)), Action.CLAIM),
-        (observed(A, NO_WRITER), Memory(), Action.CLAIM),
-        (observed(B, A, view=(B, C)), Memory(stopping=True, writer_absent=(7, 0.0)), Action.NOTHING),
-        (observed(B, A, view=()), Memory(writer_absent=(7, 0.0)), Action.NOTHING),
+        (observed(B, A, view=(B, C)), ElectionState(), Action.NOTHING),
+        (observed(B, A, view=(B, C)), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.CLAIM),
+        (observed(B, A, view=(B, C)), ElectionState(writer_absent=(6, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
+        (observed(C, A, view=(B, C)), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
+        (observed(C, A, view=(B, C)), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S - CLAIM_STAGGER_S)), Action.CLAIM),
+        (observed(A, NO_WRITER), ElectionState(), Action.CLAIM),
+        (observed(B, A, view=(B, C)), ElectionState(stopping=True, writer_absent=(7, 0.0)), Action.NOTHING),
+        (observed(B, A, view=()), ElectionState(writer_absent=(7, 0.0)), Action.NOTHING),
         # A restarted member has a new UUID, so it must claim the writer role like any other member.
-        (observed(MemberId("id-a2", A.name), A, view=(MemberId("id-a2", A.name), B, C)), Memory(writer_absent=(7, 0.0)), Action.CLAIM),
-        (observed(MemberId("id-a2", A.name), B, view=(MemberId("id-a2", A.name), B, C)), Memory(writer_absent=(7, 0.0)), Action.NOTHING),
+        (observed(MemberId("id-a2", A.name), A, view=(MemberId("id-a2", A.name), B, C)), ElectionState(writer_absent=(7, 0.0)), Action.CLAIM),
+        (observed(MemberId("id-a2", A.name), B, view=(MemberId("id-a2", A.name), B, C)), ElectionState(writer_absent=(7, 0.0)), Action.NOTHING),
         # A donor claims only after the other members have had their turn.
-        (observed(B, A, view=(B, C), synced=False, donor=True), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
-        (observed(B, A, view=(B, C), synced=False, donor=True), Memory(writer_absent=(7, 99.9 - CLAIM_GRACE_S - 3 * CLAIM_STAGGER_S)), Action.CLAIM),
+        (observed(B, A, view=(B, C), synced=False, donor=True), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
+        (observed(B, A, view=(B, C), synced=False, donor=True), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S - 3 * CLAIM_STAGGER_S)), Action.CLAIM),
     ],
 )  # fmt: skip
-def test_decide_returns_the_expected_action(observation: Observation, memory: Memory, action: Action) -> None:
+def test_decide_returns_the_expected_action(observation: Observation, memory: ElectionState, action: Action) -> None:
     assert decide(observation, memory, 100.0).action is action
 
 
 def test_decide_chooses_the_expected_successor() -> None:
-    assert decide(observed(A, A, row=Row(7, A, C.name)), Memory(candidates=(B.name, C.name)), 0.0).new_writer == C
-    assert decide(observed(A, A), Memory(stopping=True, candidates=(C.name, B.name)), 0.0).new_writer == B
-    assert decide(observed(A, A), Memory(stopping=True), 0.0).new_writer is None
-    assert decide(observed(B, A, view=(B, C)), Memory(writer_absent=(7, 0.0)), 100.0).new_writer == B
+    assert (
+        decide(
+            observed(A, A, row=ElectionRow(7, A, C.name)), ElectionState(candidates=(B.name, C.name)), 0.0
+        ).new_writer
+        == C
+    )
+    assert decide(observed(A, A), ElectionState(stopping=True, candidates=(C.name, B.name)), 0.0).new_writer == B
+    assert decide(observed(A, A), ElectionState(stopping=True), 0.0).new_writer is None
+    assert decide(observed(B, A, view=(B, C)), ElectionState(writer_absent=(7, 0.0)), 100.0).new_writer == B
 
 
 # -- cluster model -----------------------------------------------------------------------------------------------------
@@ -119,7 +124,7 @@ class Server:
     applied: int = 0  # number of row versions applied
     up: bool = True
     row_is_current: bool = False
-    memory: Memory = field(default_factory=Memory)
+    memory: ElectionState = field(default_factory=ElectionState)
     pending: Decision | None = None  # a handover whose old writer is fenced, but whose UPDATE is not committed yet
 
 
@@ -129,7 +134,7 @@ class Cluster:
 
     servers: dict[str, Server]
     component: set[str]
-    rows: list[Row]
+    rows: list[ElectionRow]
     now: float = 0.0
 
     def writable(self) -> list[str]:
@@ -156,7 +161,7 @@ class Cluster:
         if name in self.component and self.rows[-1].term == term:
             if not any(member_id.uuid == to.uuid for member_id in self.view()):
                 to = NO_WRITER
-            self.rows.append(Row(term + 1, to))
+            self.rows.append(ElectionRow(term + 1, to))
             self.servers[name].applied = len(self.rows)
 
     def turn(self, name: str) -> None:
@@ -220,7 +225,7 @@ EVENT = st.one_of(
 @given(st.lists(EVENT, max_size=80))
 def test_there_are_never_two_writers(events: list[tuple[str, object]]) -> None:
     servers = {name: Server(MemberId(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
-    cluster = Cluster(servers, set(NAMES), [Row(1, servers["a"].member_id)])
+    cluster = Cluster(servers, set(NAMES), [ElectionRow(1, servers["a"].member_id)])
     terms = [1]
     for serial, (kind, argument) in enumerate(events, 1):
         if kind == "time":
@@ -254,7 +259,7 @@ def test_there_are_never_two_writers(events: list[tuple[str, object]]) -> None:
 @given(st.sets(st.sampled_from(NAMES), min_size=2), st.lists(st.sampled_from(NAMES), max_size=6))
 def test_a_primary_component_soon_elects_a_writer(left: set[str], before: list[str]) -> None:
     servers = {name: Server(MemberId(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
-    cluster = Cluster(servers, set(NAMES), [Row(1, servers["a"].member_id)])
+    cluster = Cluster(servers, set(NAMES), [ElectionRow(1, servers["a"].member_id)])
     for name in before:
         cluster.turn(name)
     cluster.change_view(left)
@@ -267,7 +272,7 @@ def test_a_primary_component_soon_elects_a_writer(left: set[str], before: list[s
 
 def test_a_returning_writer_does_not_take_its_role_back() -> None:
     servers = {name: Server(MemberId(f"{name}-0", f"galera-{name}"), applied=1) for name in NAMES}
-    cluster = Cluster(servers, set(NAMES), [Row(1, servers["a"].member_id)])
+    cluster = Cluster(servers, set(NAMES), [ElectionRow(1, servers["a"].member_id)])
 
     def run_agents() -> None:
         for _ in range(40):
@@ -295,13 +300,13 @@ def test_a_returning_writer_does_not_take_its_role_back() -> None:
     ],
 )
 def test_the_writer_ends_a_global_read_lock_instead_of_handing_over(seconds, changes, action):
-    memory = replace(Memory(unsynced_since=0.0, candidates=(B.name,), read_lock_holders=(17,)), **changes)
+    memory = replace(ElectionState(unsynced_since=0.0, candidates=(B.name,), read_lock_holders=(17,)), **changes)
     assert decide(observed(A, A, synced=False, donor=True), memory, seconds).action is action
 
 
 def test_a_donor_retries_a_blocked_handover_only_after_it_is_synced_again():
     donor = observed(A, A, synced=False, donor=True)
-    memory = Memory(unsynced_since=0.0, candidates=(B.name,), fence_blocked=True)
+    memory = ElectionState(unsynced_since=0.0, candidates=(B.name,), fence_blocked=True)
     assert decide(donor, memory, 60).action is Action.NOTHING
     memory = decide(donor, decide(observed(A, A), memory, 61).memory, 62).memory
     assert decide(donor, memory, 62 + MAX_UNSYNCED_S).action is Action.HAND_OVER

@@ -42,25 +42,25 @@ def test_incoming_and_outgoing_connections_both_count_as_links_to_a_member() -> 
 
 def test_the_tcp_table_is_reread_only_after_a_socket_is_closed(links: Links, tmp_path: Path) -> None:
     table, file = tmp_path / "net" / "tcp", tmp_path / "90" / "fd" / "2"
-    assert not links.broken([B, C])
+    assert not links.any_closed([B, C])
     table.write_text(TABLE.replace("1000C80A:11D7 01", "1000C80A:11D7 02"))
-    assert not links.broken([B, C]), "nothing was closed"
+    assert not links.any_closed([B, C]), "nothing was closed"
     file.unlink()
-    assert links.broken([B, C])
-    assert links.broken([B, C]), "the link stays broken until the member leaves the group"
+    assert links.any_closed([B, C])
+    assert links.any_closed([B, C]), "the link stays broken until the member leaves the group"
     table.write_text(TABLE)
     file.symlink_to("socket:[6047077]")
-    assert not links.broken([B, C]), "the connection is back"
+    assert not links.any_closed([B, C]), "the connection is back"
     file.unlink()
     table.write_text("")
-    assert links.broken([B, C])
-    assert not links.broken([]), "no other member remains"
+    assert links.any_closed([B, C])
+    assert not links.any_closed([]), "no other member remains"
 
 
 def test_a_member_that_was_never_connected_is_not_reported_as_a_broken_link(links: Links) -> None:
-    assert not links.broken([B, C, "10.200.0.99", ""])
+    assert not links.any_closed([B, C, "10.200.0.99", ""])
 
 
 def test_no_link_is_reported_as_broken_after_the_local_server_exits(links: Links, tmp_path: Path) -> None:
     (tmp_path / "pid").unlink()
-    assert not links.broken([B, C])
+    assert not links.any_closed([B, C])

@@ -6,31 +6,31 @@ from pathlib import Path
 import pytest
 
 from swarmbook.agent import datadir
-from swarmbook.agent.history import Condition, Data, Position, diverged, read_forks
+from swarmbook.agent.history import DatadirCondition, DatadirState, Position, diverged, read_forks
 from swarmbook.agent.processes import StartFailed
 from swarmbook.agent.settings import Settings, read_settings
-from swarmbook.agent.startup import OPERATOR, Action, Orders, Report, State, decide
+from swarmbook.agent.startup import OPERATOR, Action, Report, StartupOrders, State, decide
 
 UUID = "11111111-2222-3333-4444-555555555555"
 OTHER = "99999999-2222-3333-4444-555555555555"
 
 
 def waiting(name, seqno=5, members="abc", **more):
-    data = Data(Condition.SOUND, Position(UUID, seqno))
+    data = DatadirState(DatadirCondition.SOUND, Position(UUID, seqno))
     return replace(Report(name, State.WAITING, f"ticket-{name}", tuple(members), data), **more)
 
 
 def test_startup_waits_for_a_member_known_only_to_a_peer():
-    decision = decide(waiting("a", members="ab"), [waiting("b", members="abc")], Orders())
+    decision = decide(waiting("a", members="ab"), [waiting("b", members="abc")], StartupOrders())
     assert (decision.action, decision.waits_for) == (Action.WAIT, ("c",))
 
 
 def test_a_member_reports_waiting_only_for_absent_peers():
-    assert decide(waiting("a"), [waiting("b", state=State.NON_PRIMARY)], Orders()).waits_for == ("c",)
+    assert decide(waiting("a"), [waiting("b", state=State.NON_PRIMARY)], StartupOrders()).waits_for == ("c",)
 
 
 def test_a_peer_that_is_not_a_configured_member_is_left_out_of_the_view():
-    decision = decide(waiting("a", members="ab"), [waiting("b", members="ab"), waiting("c", 9)], Orders())
+    decision = decide(waiting("a", members="ab"), [waiting("b", members="ab"), waiting("c", 9)], StartupOrders())
     assert decision.view == (("a", "ticket-a"), ("b", "ticket-b"))
 
 
@@ -38,8 +38,8 @@ def test_a_peer_that_is_not_a_configured_member_is_left_out_of_the_view():
     ("me", "peers"),
     [
         pytest.param(waiting("a", members=""), [], id="no list of members"),
-        pytest.param(waiting("a"), [waiting("b"), waiting("c", data=Data())], id="an empty disk"),
-        pytest.param(waiting("a", members="a", data=Data()), [], id="the only member has no data"),
+        pytest.param(waiting("a"), [waiting("b"), waiting("c", data=DatadirState())], id="an empty disk"),
+        pytest.param(waiting("a", members="a", data=DatadirState()), [], id="the only member has no data"),
         pytest.param(
             waiting("a"),
             [waiting("b", state=State.PRIMARY, history=UUID), waiting("c", state=State.PRIMARY, history=OTHER)],
@@ -48,38 +48,38 @@ def test_a_peer_that_is_not_a_configured_member_is_left_out_of_the_view():
     ],
 )
 def test_startup_waits_for_an_operator_if_the_member_states_are_ambiguous(me, peers):
-    decision = decide(me, peers, Orders())
+    decision = decide(me, peers, StartupOrders())
     assert (decision.action, decision.waits_for) == (Action.WAIT, (OPERATOR,))
 
 
 def test_startup_waits_for_a_member_whose_old_agent_reports_no_position():
-    assert decide(waiting("a"), [waiting("b"), Report("c", State.WAITING)], Orders()).waits_for == ("c",)
+    assert decide(waiting("a"), [waiting("b"), Report("c", State.WAITING)], StartupOrders()).waits_for == ("c",)
 
 
 def test_a_single_member_bootstraps_even_after_a_crash_during_a_schema_change():
-    me = waiting("a", members="a", data=Data(Condition.UNSAFE, Position(UUID, 5)))
-    assert decide(me, [], Orders()).action is Action.BOOTSTRAP
+    me = waiting("a", members="a", data=DatadirState(DatadirCondition.UNSAFE, Position(UUID, 5)))
+    assert decide(me, [], StartupOrders()).action is Action.BOOTSTRAP
 
 
 def test_a_bootstrap_order_is_ignored_if_the_position_differs_or_a_peer_is_primary():
-    order = Orders(chosen=Position(UUID, 5))
+    order = StartupOrders(chosen=Position(UUID, 5))
     assert decide(waiting("a"), [], order).action is Action.BOOTSTRAP
     assert decide(waiting("a", 6), [], order).action is Action.WAIT
     assert decide(waiting("a"), [waiting("b", state=State.PRIMARY)], order).action is Action.JOIN
 
 
 def test_a_new_database_waits_for_late_members_and_then_starts_without_them():
-    decision = decide(waiting("a"), [waiting("b")], Orders(created_database=True))
+    decision = decide(waiting("a"), [waiting("b")], StartupOrders(created_database=True))
     assert (decision.action, decision.after_s) == (Action.BOOTSTRAP, 30)
 
 
 def test_a_joiner_waits_while_the_group_changes():
-    assert decide(waiting("a"), [waiting("b", state=State.PRIMARY, changing=True)], Orders()).after_s == 30
+    assert decide(waiting("a"), [waiting("b", state=State.PRIMARY, changing=True)], StartupOrders()).after_s == 30
 
 
 def test_a_joining_server_is_not_restarted_while_its_peers_are_still_starting():
     peers = [waiting("b", state=State.JOINING), waiting("c", state=State.RESUMING)]
-    assert decide(waiting("a", state=State.JOINING), peers, Orders()).action is Action.WAIT
+    assert decide(waiting("a", state=State.JOINING), peers, StartupOrders()).action is Action.WAIT
 
 
 FORK = (Position(UUID, 23), "1")
@@ -98,13 +98,13 @@ FORK = (Position(UUID, 23), "1")
     ],
 )
 def test_diverged_data_is_recognized(seqno, own, uuid, theirs, expected):
-    assert diverged(Data(Condition.SOUND, Position(UUID, seqno), own), uuid, theirs) is expected
+    assert diverged(DatadirState(DatadirCondition.SOUND, Position(UUID, seqno), own), uuid, theirs) is expected
 
 
 def test_a_new_history_drops_divergence_points_later_than_its_starting_position():
     earlier = (Position(UUID, 2), "0")
-    data = Data(Condition.UNSAFE, Position(UUID, 5), (earlier, FORK, (Position(OTHER, 9), "2")))
-    assert decide(waiting("a", data=data), [], Orders(chosen=data.position)).forks == (earlier,)
+    data = DatadirState(DatadirCondition.UNSAFE, Position(UUID, 5), (earlier, FORK, (Position(OTHER, 9), "2")))
+    assert decide(waiting("a", data=data), [], StartupOrders(chosen=data.position)).forks == (earlier,)
 
 
 def test_an_incomplete_line_in_the_list_of_forks_is_skipped():
@@ -114,18 +114,18 @@ def test_an_incomplete_line_in_the_list_of_forks_is_skipped():
 @pytest.mark.parametrize(
     ("name", "text", "expected"),
     [
-        ("recover", f"{UUID}:5 9999999999\nnew-history\n", Orders(chosen=Position(UUID, 5), new_history=True)),
-        ("recover", f"{UUID}:0 9999999999\n", Orders(chosen=Position(UUID, 0))),
-        ("recover", f"{UUID}:5 1\n", Orders()),
-        ("recover", "", Orders()),
-        ("hold", "9999999999\n", Orders(hold=True)),
-        ("hold", "1\n", Orders()),
+        ("recover", f"{UUID}:5 9999999999\nnew-history\n", StartupOrders(chosen=Position(UUID, 5), new_history=True)),
+        ("recover", f"{UUID}:0 9999999999\n", StartupOrders(chosen=Position(UUID, 0))),
+        ("recover", f"{UUID}:5 1\n", StartupOrders()),
+        ("recover", "", StartupOrders()),
+        ("hold", "9999999999\n", StartupOrders(hold=True)),
+        ("hold", "1\n", StartupOrders()),
     ],
 )
 def test_recovery_instructions_expire(tmp_path, monkeypatch, name, text, expected):
     monkeypatch.setattr(datadir, "ROOT", tmp_path)
     (tmp_path / name).write_text(text)
-    assert datadir.read_orders("a") == expected
+    assert datadir.read_startup_orders("a") == expected
 
 
 def test_the_operators_provider_options_take_precedence():

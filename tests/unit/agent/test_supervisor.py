@@ -14,7 +14,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook.agent import bootstrap, datadir, paths, peers, settings, supervisor
-from swarmbook.agent.history import NO_POSITION, Condition, Data, Position
+from swarmbook.agent.history import NO_POSITION, DatadirCondition, DatadirState, Position
 from swarmbook.agent.processes import StartFailed, StopRequested
 from swarmbook.agent.startup import Report, State
 from tests.unit.power_cuts import Disk, restore
@@ -136,7 +136,7 @@ def data(seqno, saved=OLD):
 
 def serving(history=OLD, fork=None):
     forks = ((Position(OLD, fork), "1"),) if fork else ()
-    return Report("b", State.PRIMARY, NEW, data=Data(forks=forks), history=history, address="10.0.0.2")
+    return Report("b", State.PRIMARY, NEW, data=DatadirState(forks=forks), history=history, address="10.0.0.2")
 
 
 OUTVOTED = {**data(9, NO_POSITION.uuid), "data/wsrep_status.json": "is inconsistent with group"}
@@ -194,7 +194,10 @@ def test_a_new_history_records_its_divergence_point_and_drops_old_write_sets(mem
 
 def test_a_saved_view_is_never_used_for_a_second_server(member):
     member.write(data(9))
-    waiting = [Report(name, State.WAITING, NEW, tuple("abc"), Data(Condition.SOUND, Position(OLD, 7))) for name in "bc"]
+    waiting = [
+        Report(name, State.WAITING, NEW, tuple("abc"), DatadirState(DatadirCondition.SOUND, Position(OLD, 7)))
+        for name in "bc"
+    ]
     for _ in member.power_cuts(*waiting):
         assert member.boot().state == "waiting"
         assert member.boot(serving()).state == "joining"

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.markup import Markup, escape, joined, tag
+from swarmbook.base.markup import Markup, escape, join_markup, tag
 from swarmbook.model.formats import Format
 from swarmbook.model.rundir import RunFolder
 
@@ -21,7 +21,7 @@ def test_text_is_escaped_and_markup_is_not() -> None:
         '<td class="num" data-c="&lt;b a=&quot;1&quot;&gt;&amp;&#x27;">&lt;b a=&quot;1&quot;&gt;&amp;&#x27;</td>'
     )
     assert tag("p", tag("b", "<"), ">", Markup("<hr>")) == "<p><b>&lt;</b>&gt;<hr></p>"
-    assert joined(["<", Markup("<br>")], "&") == "&lt;&amp;<br>"
+    assert join_markup(["<", Markup("<br>")], "&") == "&lt;&amp;<br>"
     assert escape(escape("<")) == "&lt;" and escape(3) == "3"
 
 

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from swarmbook.base.errors import WorldError
 from swarmbook.base.markup import escape, tag
-from swarmbook.base.sanitize import plain, sanitize_data
+from swarmbook.base.sanitize import sanitize_data, sanitize_text
 from swarmbook.base.secrets import MASK, register
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.transcript import Transcript
@@ -48,20 +48,20 @@ def harmless(text: str) -> bool:
 @pytest.mark.parametrize("payload", PAYLOADS)
 def test_control_sequences_are_neutralized(payload: str) -> None:
     assert not harmless(payload)
-    assert harmless(plain(payload))
-    assert plain(plain(payload)) == plain(payload)
+    assert harmless(sanitize_text(payload))
+    assert sanitize_text(sanitize_text(payload)) == sanitize_text(payload)
 
 
 @given(st.text())
 def test_sanitized_text_never_contains_control_characters(text: str) -> None:
-    assert harmless(plain(text))
-    assert not harmless(text) or plain(text) == text, "harmless text is unchanged"
+    assert harmless(sanitize_text(text))
+    assert not harmless(text) or sanitize_text(text) == text, "harmless text is unchanged"
 
 
 def test_ordinary_unicode_is_kept_and_colours_are_removed() -> None:
     text = "grüße ✔ … 👩\u200d🔬\n\tdone"
-    assert plain(text) == text
-    assert plain("\x1b[1;31mred\x1b[0m\r\nnext") == "red\nnext", "colours are removed"
+    assert sanitize_text(text) == text
+    assert sanitize_text("\x1b[1;31mred\x1b[0m\r\nnext") == "red\nnext", "colours are removed"
     assert sanitize_data({"a\x07": ["b\x1b[2J", 1, None]}) == {"a\\x07": ["b\\x1b[2J", 1, None]}
 
 

@@ -236,7 +236,7 @@ def test_a_subfolder_does_not_stop_the_scan_for_secrets(tmp_path: Path) -> None:
     for name in names:
         (secrets_folder / f"folder-{name}").mkdir(parents=True)
         (secrets_folder / name).write_text(f"secret-number-{name}")
-    secrets.watch(tmp_path)
+    secrets.watch_cluster_folder(tmp_path)
     assert mask(" ".join(f"secret-number-{name}" for name in names)) == " ".join([MASK] * 8)
 
 

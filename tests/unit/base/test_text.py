@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.base.text import join_with_verb, many, truncate
+from swarmbook.base.text import format_count, join_with_verb, truncate
 
 
 def test_the_verb_agrees_with_the_number_of_names() -> None:
@@ -17,8 +17,8 @@ def test_the_verb_agrees_with_the_number_of_names() -> None:
 
 
 def test_a_count_is_followed_by_the_matching_singular_or_plural_noun() -> None:
-    assert [many(n, "host") for n in (0, 1, 2, 1200)] == ["0 hosts", "1 host", "2 hosts", "1,200 hosts"]
-    assert many(2, "entry", "entries") == "2 entries"
+    assert [format_count(n, "host") for n in (0, 1, 2, 1200)] == ["0 hosts", "1 host", "2 hosts", "1,200 hosts"]
+    assert format_count(2, "entry", "entries") == "2 entries"
 
 
 def test_long_text_is_truncated_with_an_ellipsis() -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.costs import Measurements, Work, critical_path, profile, render_text, svg
+from benchmarks.costs import Measurements, ResourceUsage, critical_path, profile, render_text, svg
 from benchmarks.sampler import Sample, cpu_file, read_bytes_sent, read_cpu, read_cpu_usage
 from swarmbook.base.calls import Call, CallKind
 from swarmbook.model.record import Record
@@ -57,10 +57,10 @@ COUNTED = Measurements(SAMPLES, {"sw1": [Sample(100.0, 50.0, 0), Sample(110.0, 5
 def test_counters_are_attributed_to_each_step_and_host() -> None:
     found = profile(sample_run(), COUNTED, 2)
     send, check = found.steps
-    assert send.work == Work(4.0, 8.0, 6_000_000, logins=1, ssh=2)
-    assert send.hosts == {"sw1": Work(1.0, 2.0, 400, logins=1, ssh=1), "sw2": Work(3.0, ssh=1)}
-    assert check.work == Work(2.0, 2.0, docker=1)
-    assert found.overhead.work == Work(4.0, 5.0, 2_000_000)
+    assert send.work == ResourceUsage(4.0, 8.0, 6_000_000, logins=1, ssh=2)
+    assert send.hosts == {"sw1": ResourceUsage(1.0, 2.0, 400, logins=1, ssh=1), "sw2": ResourceUsage(3.0, ssh=1)}
+    assert check.work == ResourceUsage(2.0, 2.0, docker=1)
+    assert found.overhead.work == ResourceUsage(4.0, 5.0, 2_000_000)
     assert (found.bound_s, found.late_s) == (7.5, (0.2,))
     assert "all 10.0 15.0 s 8.0 1 2 1 25% sw2 3.0 s" in " ".join(render_text(found).split())
 

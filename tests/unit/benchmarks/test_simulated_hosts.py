@@ -6,7 +6,7 @@ import functools
 from pathlib import Path
 
 from benchmarks.hosts import describe_growth
-from benchmarks.simulated_hosts import Recorded, simulated
+from benchmarks.simulated_hosts import ReplayResponder, simulate_hosts
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.commands import sh
@@ -22,8 +22,8 @@ def test_a_fleet_probes_more_hosts_than_its_limit_of_concurrent_logins(tmp_path:
     cluster = Cluster("many", tmp_path)
     cluster.folder.mkdir(parents=True)
     generate_key(cluster.key_file, "operator")
-    with simulated(
-        40, functools.partial(Recorded, {str(HOSTNAME_PROBE.command): "name\n one of many\n"}), 0
+    with simulate_hosts(
+        40, functools.partial(ReplayResponder, {str(HOSTNAME_PROBE.command): "name\n one of many\n"}), 0
     ) as servers:
         nodes = [Node(f"h{port}", "", "", "127.0.0.1", Endpoint("127.0.0.1", port), key) for port, key in servers]
         cluster.save_nodes(nodes, "generic")

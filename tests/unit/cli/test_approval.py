@@ -23,7 +23,7 @@ from swarmbook.model.plan import Cost, Plan, PlannedStep, read_plan
 from swarmbook.params import Params
 from swarmbook.phases.planner import notebook_hash
 from swarmbook.providers.lab import provider
-from swarmbook.record.evidence import Evidence
+from swarmbook.record.evidence import RunRecorder
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -91,9 +91,9 @@ def test_an_empty_plan_needs_no_approval() -> None:
 def test_the_ledger_records_the_plan_and_its_approvals(cluster: Cluster, home: Path) -> None:
     folder = home / "run"
     folder.mkdir()
-    evidence = Evidence(folder, cluster)
-    evidence.began([], {})
-    evidence.planned(PLAN, approve(PLAN, yes=True, digest=None))
+    evidence = RunRecorder(folder, cluster)
+    evidence.run_began([], {})
+    evidence.record_plan(PLAN, approve(PLAN, yes=True, digest=None))
     _, plan, order, wipe = read_chain((folder / FILE).read_bytes()).events
     assert (plan["event"], plan["digest"], plan["changes"]) == ("plan", PLAN.digest, 2)
     assert (folder / plan["file"]).read_bytes() == PLAN.canonical()

@@ -16,7 +16,7 @@ from click.testing import CliRunner
 from swarmbook.cli import main
 from swarmbook.model.checks import Check
 from swarmbook.record.outcome import outcome_changed
-from swarmbook.render.schedule import INTERVAL_MINUTES, Schedule, cron_line, units
+from swarmbook.render.schedule import INTERVAL_MINUTES, Schedule, cron_line, systemd_units
 from swarmbook.state.cluster import Cluster
 
 GOOD = Check("sw1", "mounted", "yes", "yes", True)
@@ -66,7 +66,7 @@ def test_the_cron_command_is_quoted_correctly(tmp_path: Path) -> None:
 
 
 def test_systemd_units_escape_special_characters() -> None:
-    files = units(make_schedule("15m"))
+    files = systemd_units(make_schedule("15m"))
     assert list(files) == ["swarmbook-verify-lab.service", "swarmbook-verify-lab.timer"]
     service, timer = files.values()
     assert (
@@ -79,10 +79,10 @@ def test_systemd_units_escape_special_characters() -> None:
 
 
 def test_the_archive_and_backup_jobs_get_separate_systemd_units() -> None:
-    service, timer = units(replace(make_schedule("1m"), what="archive")).values()
+    service, timer = systemd_units(replace(make_schedule("1m"), what="archive")).values()
     assert "swarmbook archive " in service and "--on-change" not in service
     assert "OnUnitInactiveSec=40s\nAccuracySec=1s\n" in timer, "the pause plus the run time should be about a minute"
-    files = units(replace(make_schedule("1d"), what="backup"))
+    files = systemd_units(replace(make_schedule("1d"), what="backup"))
     assert "swarmbook-backup-lab.timer" in files and "--verify\n" in files["swarmbook-backup-lab.service"]
     assert cron_line(replace(make_schedule("1m"), what="archive")).startswith("0-59/1 * * * * ")
 
@@ -159,7 +159,7 @@ def test_systemd_accepts_the_units(tmp_path: Path) -> None:
     program = tmp_path / "swarmbook"
     program.write_text("#!/bin/sh\n")
     program.chmod(0o755)
-    files = units(Schedule("lab", tmp_path / "it's.yaml", tmp_path, program, "1h"))
+    files = systemd_units(Schedule("lab", tmp_path / "it's.yaml", tmp_path, program, "1h"))
     for name, text in files.items():
         (tmp_path / name).write_text(text)
     subprocess.run(

@@ -71,14 +71,14 @@ def test_the_texts_and_scripts_of_every_challenge_are_well_formed(name: str) -> 
     incident = attempt.incident
     assert name not in incident.symptom and len(incident.hints) == 3
     for text in (incident.symptom, incident.debrief, *incident.hints):
-        assert "@{" not in attempt.fill(text, PARAMS)
+        assert "@{" not in attempt.fill_placeholders(text, PARAMS)
     for step in (*incident.inject, *incident.solution, *reset_steps("machines"), *reset_steps("members")):
         if "do" in step:
             assert callable(getattr(Lab, step["do"]))
             continue
         (kind,) = step.keys() - {"at"}
         assert kind in ("run", "until")
-        script = attempt.fill(step[kind], PARAMS, attempt.hosts(step["at"], PARAMS)[0])
+        script = attempt.fill_placeholders(step[kind], PARAMS, attempt.hosts(step["at"], PARAMS)[0])
         subprocess.run(["sh", "-n", "-c", script], check=True)
 
 

@@ -17,7 +17,7 @@ from swarmbook import Book, SwarmbookError
 from swarmbook.base.codes import Code
 from swarmbook.exercises import experiments, hard_way
 from swarmbook.params import Params
-from swarmbook.params.own import own_notebook
+from swarmbook.params.own import read_user_notebook
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.hosts import ChangeRefused
 from swarmbook.testing.errors import raises
@@ -162,7 +162,7 @@ def test_the_stale_read_fix_may_set_only_a_session_variable(setting: str) -> Non
 @pytest.mark.parametrize("name", ["hard_way", *(f"experiment_{name}" for name in EXPERIMENTS)])
 def test_each_exercise_notebook_is_valid(name: str) -> None:
     path = NOTEBOOKS / f"{name}.ipynb"
-    assert own_notebook(str(path)).mentions(f'open_book\\("notebooks/exercises/{name}.ipynb"')
+    assert read_user_notebook(str(path)).mentions(f'open_book\\("notebooks/exercises/{name}.ipynb"')
     text = "\n".join(cell["source"] for cell in json.loads(path.read_text())["cells"])
     assert all((NOTEBOOKS / link).exists() for link in re.findall(r"\]\(([^:)]+)\)", text))
     for script in re.findall(r"```sh\n(.*?)```", text, re.DOTALL):

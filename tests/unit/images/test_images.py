@@ -24,7 +24,7 @@ from swarmbook.images import Recipe, bases, ensure_image, has_verified_image
 from swarmbook.images.bases import Base
 from swarmbook.images.contents import decode_packages, encode_packages, installed_packages, read_contents
 from swarmbook.images.labels import CONSUL_VERSION
-from swarmbook.images.pins import pin, pinned, recipe_of
+from swarmbook.images.pins import pin, pinned_tag, recipe_of
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.phases.swarm.delivery import deliver
@@ -84,7 +84,7 @@ class FakeEngine:
         self.name = name
         self.content = dict(content or {})
 
-    def image_content(self, tag: str) -> str:
+    def image_layers_hash(self, tag: str) -> str:
         return self.content.get(tag, "")
 
 
@@ -129,14 +129,14 @@ def test_an_image_is_reused_only_if_it_has_the_required_consul_version(
 
 def test_a_cluster_keeps_its_image_until_the_recipe_changes(tmp_path: Path) -> None:
     recipe = Recipe("consul", "a")
-    assert pinned(tmp_path, recipe) == recipe.tag
+    assert pinned_tag(tmp_path, recipe) == recipe.tag
     pin(tmp_path, {"consul": f"{recipe.tag}-{CONTENT[:12]}"})
     pin(tmp_path, {"galera": "swarmbook/galera:1-2"})
-    assert pinned(tmp_path, recipe) == f"{recipe.tag}-{CONTENT[:12]}"
-    assert pinned(tmp_path, Recipe("consul", "b")) == Recipe("consul", "b").tag
+    assert pinned_tag(tmp_path, recipe) == f"{recipe.tag}-{CONTENT[:12]}"
+    assert pinned_tag(tmp_path, Recipe("consul", "b")) == Recipe("consul", "b").tag
     (tmp_path / "images.json").write_text("[]")
     with raises(Code.UNEXPECTED, f"rm {tmp_path / 'images.json'}"):
-        pinned(tmp_path, recipe)
+        pinned_tag(tmp_path, recipe)
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.images.delivery import image_materials
 from swarmbook.model.checks import Check
-from swarmbook.model.deployed import Kind, Material, parse_deployed_software
+from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
 from swarmbook.model.rundir import RunFolder
@@ -26,9 +26,9 @@ from swarmbook.params import Params
 from swarmbook.phases.engine.step import configure
 from swarmbook.phases.post_provision.software import System, _package_versions_probe, desired_software, system
 from swarmbook.record import envelope
-from swarmbook.record.evidence import Evidence
+from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.reader import read_record
-from swarmbook.record.signing import Signing
+from swarmbook.record.signing import SigningKey
 from swarmbook.ssh.probe import Refused
 from swarmbook.state.cluster import Cluster
 from tests.unit.doubles import Fleet, Host
@@ -39,21 +39,21 @@ DIGEST = "sha256:" + "ab" * 32
 
 def test_deployed_software_has_a_package_url_and_survives_a_json_round_trip() -> None:
     for material, uri in (
-        (parse_deployed_software("sw1", Kind.SERVER, "consul", "1.20.6"), "pkg:generic/consul@1.20.6"),
+        (parse_deployed_software("sw1", MaterialKind.SERVER, "consul", "1.20.6"), "pkg:generic/consul@1.20.6"),
         (
-            parse_deployed_software("sw1", Kind.DEB, "lvm2", "2.03.16-2", origin="debian"),
+            parse_deployed_software("sw1", MaterialKind.DEB, "lvm2", "2.03.16-2", origin="debian"),
             "pkg:deb/debian/lvm2@2.03.16-2",
         ),
         (
-            parse_deployed_software("sw1", Kind.DEB, "x", "1:2~rc1+b1", origin="debian"),
+            parse_deployed_software("sw1", MaterialKind.DEB, "x", "1:2~rc1+b1", origin="debian"),
             "pkg:deb/debian/x@1%3A2~rc1%2Bb1",
         ),
         (
-            parse_deployed_software("sw1", Kind.RPM, "x", "2^git1-3.el9", origin="rocky"),
+            parse_deployed_software("sw1", MaterialKind.RPM, "x", "2^git1-3.el9", origin="rocky"),
             "pkg:rpm/rocky/x@2%5Egit1-3.el9",
         ),
         (
-            parse_deployed_software("sw1", Kind.IMAGE, "swarmbook/galera", "0123", id=DIGEST),
+            parse_deployed_software("sw1", MaterialKind.IMAGE, "swarmbook/galera", "0123", id=DIGEST),
             "pkg:docker/swarmbook/galera@0123",
         ),
     ):
@@ -73,10 +73,10 @@ def test_deployed_software_has_a_package_url_and_survives_a_json_round_trip() ->
 )
 def test_an_invalid_name_version_or_id_is_refused(invalid: tuple[str, str]) -> None:
     with pytest.raises(WorldError) as caught:
-        parse_deployed_software("sw1", Kind.SERVER, *invalid)
+        parse_deployed_software("sw1", MaterialKind.SERVER, *invalid)
     assert caught.value.code is Code.ANSWER_REFUSED and "\x1b" not in str(caught.value)
     with pytest.raises(WorldError):
-        parse_deployed_software("sw1", Kind.IMAGE, "a", "1", id="sha256:short")
+        parse_deployed_software("sw1", MaterialKind.IMAGE, "a", "1", id="sha256:short")
 
 
 def test_images_are_recorded_with_their_ids() -> None:
@@ -132,9 +132,9 @@ def folder(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_a_step_records_its_deployed_software_only_if_its_checks_pass(
     cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    evidence = Evidence(folder, cluster, Signing(cluster))
+    evidence = RunRecorder(folder, cluster, SigningKey(cluster))
     chapter = NotebookJob(cluster.root / "none.ipynb", {}, "03", "build_swarm")
-    evidence.began([chapter], {"nodes": ["sw1", "sw2"]})
+    evidence.run_began([chapter], {"nodes": ["sw1", "sw2"]})
     evidence.notebook_began(chapter)
 
     def step_with(ok: bool, version: str) -> Any:
@@ -145,7 +145,7 @@ def test_a_step_records_its_deployed_software_only_if_its_checks_pass(
             type(made),
             "materials",
             lambda self, book, wanted, seen: [
-                parse_deployed_software(n, Kind.SERVER, "docker", version) for n in ("sw1", "sw2")
+                parse_deployed_software(n, MaterialKind.SERVER, "docker", version) for n in ("sw1", "sw2")
             ],
         )
         return made
@@ -158,7 +158,7 @@ def test_a_step_records_its_deployed_software_only_if_its_checks_pass(
     record = NotebookRecord("03", "build_swarm", "completed", notebook=chapter.notebook)
     (folder / "summary.json").write_text("{}")
     evidence.notebook_ended(record)
-    evidence.ended(RunResult(folder, "completed", 0, 1.0, (record,)))
+    evidence.run_ended(RunResult(folder, "completed", 0, 1.0, (record,)))
     assert list(folder.glob("*.sig"))
     events = [e for e in read_chain((folder / FILE).read_bytes()).events if e["event"] == "material"]
     assert [(e["host"], e["version"]) for e in events] == [(n, v) for v in ("26.0", "26.1") for n in ("sw1", "sw2")]
@@ -176,4 +176,4 @@ def test_a_step_records_its_deployed_software_only_if_its_checks_pass(
 def test_deployed_software_is_not_recorded_outside_a_run() -> None:
     transcript = Transcript()
     assert not transcript.has_ledger
-    transcript.record_materials([parse_deployed_software("sw1", Kind.SERVER, "docker", "26")])
+    transcript.record_materials([parse_deployed_software("sw1", MaterialKind.SERVER, "docker", "26")])

@@ -89,7 +89,7 @@ def enforce(plan: Plan, phase: str, step: str, changes: Any) -> None:
 
 
 def test_a_partial_plan_covers_only_the_steps_that_need_approval() -> None:
-    assert PLAN.words() == {Word.ORDER: [MACHINES.changes[0]], Word.DESTROY: [OBSERVED.changes[2]]}
+    assert PLAN.changes_by_word() == {Word.ORDER: [MACHINES.changes[0]], Word.DESTROY: [OBSERVED.changes[2]]}
     assert "0.050" in sentence(MACHINES.changes[0])
     part = PLAN.approved_part()
     assert (part.partial, part.steps) == (True, (MACHINES, OBSERVED))
@@ -225,7 +225,7 @@ changes = st.lists(
 @given(changes, changes)
 def test_no_unplanned_change_is_ever_allowed(planned: list[Change], made: list[Change]) -> None:
     for assumed in ((), ("sw1", "sw2")):
-        if PlannedStep("02", "x", tuple(planned), assumed).differs(made):
+        if PlannedStep("02", "x", tuple(planned), assumed).compare(made):
             continue
         assert {(c.host, c.action, c.word) for c in made} <= {(c.host, c.action, c.word) for c in planned}
         if not assumed:
@@ -244,14 +244,14 @@ def test_no_unplanned_change_is_ever_allowed(planned: list[Change], made: list[C
 @pytest.mark.parametrize("wait", sorted(WAITS))
 def test_waits_are_ignored_when_comparing_with_a_plan(step: PlannedStep, wait: Action) -> None:
     change, other = Change("sw1", wait, ("60",)), Change("sw1", Action.RESTART_AGENT, ("consul_server",))
-    assert not step.differs([change]) and not replace(step, changes=(change,)).differs([])
-    assert step.differs([change, other]).extra == (other,)
+    assert not step.compare([change]) and not replace(step, changes=(change,)).compare([])
+    assert step.compare([change, other]).extra == (other,)
 
 
 @given(changes)
 def test_the_planned_changes_are_always_allowed(planned: list[Change]) -> None:
     for assumed in ((), ("sw1",), ("sw1", "sw2")):
-        assert not PlannedStep("02", "x", tuple(planned), assumed).differs(planned)
+        assert not PlannedStep("02", "x", tuple(planned), assumed).compare(planned)
 
 
 def test_the_plan_text_lists_changes_costs_and_the_digest() -> None:
@@ -300,6 +300,6 @@ def test_an_invalid_or_edited_plan_file_is_refused(tmp_path: Path) -> None:
 def test_a_plan_stays_valid_if_an_earlier_step_already_sent_the_image() -> None:
     image, deploy = Change("sw1", Action.IMAGES, ("Consul's image",)), Change("cluster", Action.DEPLOY, ("consul",))
     step = PlannedStep("04", "Consul", (image, deploy))
-    assert not step.differs([deploy])
-    assert step.differs([]).missing == (deploy,)
-    assert PlannedStep("04", "Consul", (deploy,)).differs([image, deploy]).extra == (image,)
+    assert not step.compare([deploy])
+    assert step.compare([]).missing == (deploy,)
+    assert PlannedStep("04", "Consul", (deploy,)).compare([image, deploy]).extra == (image,)

@@ -16,7 +16,7 @@ import requests
 
 from swarmbook.docker.api import connect
 from swarmbook.model.node import Endpoint
-from swarmbook.net.tls import NamedAdapter, NamedContext
+from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, issue_operator_certificate
 
 DAY = timedelta(days=1)
@@ -81,7 +81,7 @@ def serve(tmp_path: Path) -> Serve:
 def get(port: int, name: str, authority: CertificateAuthority, leaf: Leaf | None = None) -> str:
     with requests.Session() as session:
         session.trust_env, session.verify = False, str(authority.file)
-        session.mount("https://", NamedAdapter(NamedContext.of(name, authority.bundle, leaf)))
+        session.mount("https://", FixedHostnameAdapter(FixedHostnameContext.of(name, authority.bundle, leaf)))
         return session.get(f"https://127.0.0.1:{port}/", timeout=30).text
 
 
@@ -98,7 +98,7 @@ def test_the_certificate_must_name_the_node(
         with pytest.raises(requests.exceptions.SSLError):
             requests.get(f"https://127.0.0.1:{port}/", verify=str(consul.file), timeout=30)
         for name, fits in (("sw1", True), ("sw2", False)):
-            context = NamedContext.of(name, consul.bundle)
+            context = FixedHostnameContext.of(name, consul.bundle)
             with socket.create_connection(("127.0.0.1", port)) as raw:
                 if fits:
                     # Pass the address as the server name, as PyMySQL does.
@@ -109,7 +109,7 @@ def test_the_certificate_must_name_the_node(
 
 
 def test_public_cas_are_not_trusted(authorities: dict[Purpose, CertificateAuthority]) -> None:
-    context = NamedContext.of("sw1", authorities[Purpose.CONSUL].bundle)
+    context = FixedHostnameContext.of("sw1", authorities[Purpose.CONSUL].bundle)
     assert context.verify_mode is ssl.CERT_REQUIRED and context.check_hostname
     assert len(context.get_ca_certs()) == 1
 

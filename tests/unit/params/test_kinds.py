@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from pydantic import ValidationError
 
 from swarmbook.base.errors import ParameterError
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.params import Params, load_params, params_from_namespace
 from swarmbook.params.kinds import DESCRIPTIONS
 
@@ -110,7 +110,7 @@ def check(name: str, value: str) -> None:
     elif accepted(name, value):
         assert not _SPECIAL & set(value), f"{name} takes {value!r}"
         assert not value.startswith("-"), f"{name} takes an option: {value!r}"
-        assert plain(value) == value and len(value.splitlines()) <= 1, f"{name} takes {value!r}"
+        assert sanitize_text(value) == value and len(value.splitlines()) <= 1, f"{name} takes {value!r}"
         if name in ("mariadb_data_path", "docker_disk"):
             assert ".." not in value.split("/"), f"{name} takes {value!r}"
 

@@ -46,7 +46,7 @@ from swarmbook.phases.restore.probe import DataDirectory
 from swarmbook.phases.restore.replay import replay_command
 from swarmbook.phases.restore.step import DesiredRestore, Restore, RestoreState
 from swarmbook.render.changes import sentence
-from swarmbook.ssh.channel import Flow, Output
+from swarmbook.ssh.channel import CommandStreams, Output
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.framing import Frame, FrameFilter
@@ -156,31 +156,31 @@ def test_login_messages_are_filtered_out_of_a_commands_output(
 
 
 def test_a_command_that_stops_reading_its_input_times_out(fleet):
-    flow = Flow(sent=itertools.repeat(bytes(1 << 20)), stall_s=1)
+    flow = CommandStreams(sent=itertools.repeat(bytes(1 << 20)), stall_s=1)
     assert fleet()["sw1"].run(sh("sleep 15"), check=False, timeout_s=600, flow=flow).exit == 124
 
 
 def test_a_host_streams_input_and_output_and_propagates_errors(fleet: Callable[..., Fleet]) -> None:
     host, received = fleet()["sw1"], bytearray()
     sent = [os.urandom(300_000) for _ in range(10)]
-    result = host.run(sh("cat; echo said >&2"), flow=Flow(iter(sent), received.extend))
+    result = host.run(sh("cat; echo said >&2"), flow=CommandStreams(iter(sent), received.extend))
     assert bytes(received) == b"".join(sent) and result == Output(0, "", "said\n")
     received.clear()
-    result = host.run(sh("head -c 20000000 /dev/zero; exit 3"), check=False, flow=Flow(sink=received.extend))
+    result = host.run(sh("head -c 20000000 /dev/zero; exit 3"), check=False, flow=CommandStreams(sink=received.extend))
     assert len(received) == 20_000_000 and result.exit == 3, "streamed output is exempt from the size limit"
 
     def full(_: bytes) -> None:
         raise WorldError("full", where="here", code=Code.REPOSITORY_FAILED)
 
     with raises(Code.REPOSITORY_FAILED):
-        host.run(sh("cat /dev/zero"), timeout_s=60, flow=Flow(sink=full))
+        host.run(sh("cat /dev/zero"), timeout_s=60, flow=CommandStreams(sink=full))
 
     def broken() -> Iterator[bytes]:
         yield b"x"
         raise WorldError("broken", where="here", code=Code.SNAPSHOT_DAMAGED)
 
     with raises(Code.SNAPSHOT_DAMAGED):
-        host.run(sh("cat >/dev/null"), flow=Flow(broken()))
+        host.run(sh("cat >/dev/null"), flow=CommandStreams(broken()))
 
 
 # -- snapshots -----------------------------------------------------------------------------------------------------------
@@ -576,8 +576,8 @@ def test_restic_commands_are_retried_while_another_cluster_locks_the_repository(
 
     waiting = Restic(repository.repository, Secret("x", "a-Password-of-ours-1"), 120, lock_s=600)
     with raises(Code.REPOSITORY_FAILED):
-        waiting.retrying(work)
-    assert waiting.retrying(work) == "done"
+        waiting.retry_while_locked(work)
+    assert waiting.retry_while_locked(work) == "done"
 
 
 @pytest.mark.long

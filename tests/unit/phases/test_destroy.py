@@ -260,7 +260,7 @@ def test_an_engine_is_reverted_to_its_original_state(before: OriginalEngineState
     assert "mv -f /etc/docker/daemon.json.before-swarmbook /etc/docker/daemon.json;" in script
     # An engine with data from before swarmbook loses only the swarm's bridge. An engine that is emptied loses all of
     # its network interfaces.
-    assert ("docker network rm docker_gwbridge" in script) is not before.ours
+    assert ("docker network rm docker_gwbridge" in script) is not before.is_absent_or_empty
     assert ("systemctl restart docker.service" in script) is (before is OriginalEngineState.RUNNING)
     assert ("systemctl disable -q --now docker.service" in script) is (before is not OriginalEngineState.RUNNING)
 

@@ -22,7 +22,7 @@ from swarmbook.phases.drill.step import result_checks
 from swarmbook.phases.drill.timeline import Sample, detection_time, longest_writer_overlap, recovery_time
 from swarmbook.testing.errors import raises
 from swarmbook.workload.tally import Commit
-from tools.drills.page import page, rows
+from tools.drills.page import render_page, result_rows
 
 ROOT = Path(__file__).resolve().parents[3]
 MACHINE = {"cores": 2, "memory_gib": 23.5, "kernel": "6.18"}
@@ -104,14 +104,14 @@ def test_the_results_page_highlights_data_loss() -> None:
             RESULT, seed=2, kept=False, wrong=("sw2, commits acknowledged, and there: wanted 1000, seen 1 not there",)
         ),
     )
-    assert rows([good])[1][-1] == "none" and rows([good, bad])[1][-1] == "SOME"
-    text = page([good, bad], MACHINE, "2026-11-28")
+    assert result_rows([good])[1][-1] == "none" and result_rows([good, bad])[1][-1] == "SOME"
+    text = render_page([good, bad], MACHINE, "2026-11-28")
     assert "1 not there" in text and "Data lost" in text
-    assert "Data lost" not in page([good], MACHINE, "2026-11-28")
+    assert "Data lost" not in render_page([good], MACHINE, "2026-11-28")
 
 
 def test_the_results_page_counts_drills_that_never_recovered() -> None:
-    row = rows([RESULT, replace(RESULT, seed=2, whole_s=None), replace(RESULT, seed=3, whole_s=11.0)])[1]
+    row = result_rows([RESULT, replace(RESULT, seed=2, whole_s=None), replace(RESULT, seed=3, whole_s=11.0)])[1]
     assert "10.0 / 11.0 s, 1 never" in row and "2.1 / 2.1 s" in row
 
 
@@ -147,8 +147,8 @@ def test_drills_run_only_on_labs() -> None:
 def test_the_results_page_matches_the_recorded_drills() -> None:
     data = json.loads((ROOT / "docs" / "drills.json").read_text())
     results = [Result(**{**one, "wrong": tuple(one["wrong"])}) for one in data["drills"]]
-    assert (ROOT / "docs" / "failure-behaviour.md").read_text() == page(results, data["machine"], data["date"])
+    assert (ROOT / "docs" / "failure-behaviour.md").read_text() == render_page(results, data["machine"], data["date"])
     assert {one.fault for one in results} <= set(FAULTS) and all(one.kept for one in results)
     missing = {fault.description for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
-    assert all(f"- {what}. Not yet" in page(results, data["machine"], data["date"]) for what in missing)
+    assert all(f"- {what}. Not yet" in render_page(results, data["machine"], data["date"]) for what in missing)
     assert asdict(results[0]) == {**data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}

@@ -20,7 +20,7 @@ from swarmbook.base.codes import Code
 from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
-from swarmbook.components.monitoring.services import document
+from swarmbook.components.monitoring.services import stack_document
 from swarmbook.diagnosis.metrics import render_prometheus_text, row_metrics
 from swarmbook.diagnosis.status import NodeStatus
 from swarmbook.model.health import ClusterStatus, ContainerState, EngineState, GaleraState, Role, SwarmState
@@ -30,7 +30,7 @@ from swarmbook.phases.monitoring.access import AccessState, AccountState, Desire
 from swarmbook.phases.monitoring.charts import CHARTS
 from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, services_not_running
 from swarmbook.phases.monitoring.verify import expected_targets
-from swarmbook.render.curves import Curve, curves
+from swarmbook.render.curves import Curve, draw_curves
 from swarmbook.testing.errors import raises
 
 RULES = Path(__file__).parents[1] / "rules"
@@ -107,7 +107,7 @@ def test_prometheus_is_configured_with_all_scrape_jobs() -> None:
 
 
 def test_monitoring_publishes_no_ports_and_runs_no_container_as_root() -> None:
-    made = document(
+    made = stack_document(
         SHOP, "lab", {"prometheus": "swarmbook/prometheus:x", "exporters": "swarmbook/exporters:x"}, NAMES, CONFIGS
     )
     for name, service in made["services"].items():
@@ -257,13 +257,13 @@ def test_the_dashboard_is_well_formed() -> None:
 
 
 def test_charts_have_a_text_summary() -> None:
-    drawn = curves(
+    drawn = draw_curves(
         [Curve("n1", [(-60, 3), (-30, float("nan")), (0, 2)]), Curve("n<2", [(-60, 3), (0, 3)])], "Members", ""
     )
     assert "n1: 2 to 3, 2 at the end" in drawn and "n&lt;2" in drawn
     assert drawn.count('class="curve"') == 2 and "stroke-dasharray" in drawn
     assert "nan" not in drawn
-    assert "Members" in curves([], "Members")
+    assert "Members" in draw_curves([], "Members")
 
 
 def test_the_node_exporters_consul_service_is_named_after_the_database() -> None:

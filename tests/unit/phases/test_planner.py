@@ -176,14 +176,14 @@ def test_a_complete_deployment_can_be_planned_before_any_machine_exists(
         assert seen == lines, name
     assert not any(s.unknown for s in plan.steps)
     assert {s.assumed for s in plan.steps if s.phase > "01"} == {("sw1", "sw2", "sw3")}
-    assert plan.words() == {} and [cost.new for cost in plan.costs] == [True, True, True]
+    assert plan.changes_by_word() == {} and [cost.new for cost in plan.costs] == [True, True, True]
     assert sorted(path.name for path in home.iterdir()) == ["notebooks"], "a plan left something behind"
     assert from_nothing().digest == plan.digest
 
 
 def test_paid_machines_require_the_order_confirmation(from_nothing: Callable[..., Plan]) -> None:
     plan = from_nothing(lab_hourly_cost=0.25)
-    assert list(plan.words()) == ["ORDER"] and len(plan.words()["ORDER"]) == 3
+    assert list(plan.changes_by_word()) == ["ORDER"] and len(plan.changes_by_word()["ORDER"]) == 3
     assert sum(cost.hourly for cost in plan.costs) == 0.75
     assert "0.750" in plan_text(plan)
 

@@ -474,7 +474,7 @@ def test_monitoring_plans_match_their_cases(file: Path) -> None:
         configs = {part: f"galera-watch-{part}-0" for part in ("prometheus", "rules", "ca")}
         desired = services.DesiredMonitoring(
             params,
-            services.document(params, "lab", tags, secrets, configs),
+            services.stack_document(params, "lab", tags, secrets, configs),
             dict.fromkeys(configs.values(), "text"),
             dict.fromkeys(secrets.values(), "secret"),
             identities={node: services.node_identity_line(node, "192.0.2.1", 8501, "manager") for node in params.nodes},

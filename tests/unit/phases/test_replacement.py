@@ -16,7 +16,7 @@ from swarmbook.model.node import Node
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params
 from swarmbook.phases.replacement import Others, discard
-from swarmbook.record.resume import Parent
+from swarmbook.record.resume import ResumableRun
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -48,7 +48,7 @@ def test_scale_and_replace_count_as_destructive_phases() -> None:
 
     A resumed run skips a completed replacement, which would otherwise remove the new machine.
     """
-    assert [phase.number for phase in PHASES.values() if phase.removes] == [
+    assert [phase.number for phase in PHASES.values() if phase.is_destructive] == [
         "14",
         "15",
         "21",
@@ -60,7 +60,7 @@ def test_scale_and_replace_count_as_destructive_phases() -> None:
         "91",
     ]
     done = frozenset({"23", "01"})
-    parent = Parent(Path("runs/lab/x"), "x", "lab", "failed", "", {}, ("23", "01", "02"), done)
+    parent = ResumableRun(Path("runs/lab/x"), "x", "lab", "failed", "", {}, ("23", "01", "02"), done)
     assert parent.notebooks_to_run() == ["01", "02"]
 
 

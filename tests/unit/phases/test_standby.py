@@ -9,13 +9,13 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.agents import AgentStatus, Replica
-from swarmbook.components.galera.replication_source import Source, gtid_number, replication_login
+from swarmbook.components.galera.replication_source import Source, gtid_domain_id, replication_login
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import ClusterState, ReplicationPair
 from swarmbook.phases.standby.probe import MemberReplication, SourceRow, read_member
-from swarmbook.phases.standby.step import DesiredReplication, FollowSource, start_position
+from swarmbook.phases.standby.step import DesiredReplication, StartReplication, start_position
 from swarmbook.phases.standby.take_over import MAX_LAG_S, DesiredPromotion, TakeOver
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -26,7 +26,7 @@ SOURCE_PARAMS = Params(
 STANDBY_PARAMS = Params(
     cluster="near", nodes=["n1"], swarm_managers=1, with_endpoint=True, mariadb_binlog_days=1, standby_of="far.yaml"
 )
-A, B = gtid_number(SOURCE_PARAMS), gtid_number(STANDBY_PARAMS)
+A, B = gtid_domain_id(SOURCE_PARAMS), gtid_domain_id(STANDBY_PARAMS)
 SOURCE = Source(SOURCE_PARAMS, Cluster("far", Path("/nowhere")), Path("far.yaml"))
 OWNER = SOURCE.owner
 NAME, SUBJECT = replication_login(STANDBY_PARAMS)
@@ -70,7 +70,7 @@ def test_two_clusters_have_different_gtid_domains() -> None:
 
 def test_a_new_standby_starts_replicating_at_the_position_of_its_backup() -> None:
     assert start_position(pair(origin=f"{A}-{A}-5")) == f"{A}-{A}-5,100007-{A}-2"
-    changes = FollowSource().plan(desired(), pair(origin=f"{A}-{A}-5"))
+    changes = StartReplication().plan(desired(), pair(origin=f"{A}-{A}-5"))
     assert [change.action for change in changes] == [Action.FOLLOW] and not any(change.word for change in changes)
 
 
@@ -85,7 +85,7 @@ def test_a_new_standby_starts_replicating_at_the_position_of_its_backup() -> Non
 )
 def test_a_standby_that_is_not_a_copy_of_its_source_is_refused(state: ReplicationPair, why: str) -> None:
     with raises(Code.STANDBY_NOT_SEEDED, why):
-        FollowSource().plan(desired(), state)
+        StartReplication().plan(desired(), state)
 
 
 def test_a_standby_ignores_replication_settings_restored_from_the_sources_backup() -> None:
@@ -106,13 +106,13 @@ def test_a_fenced_former_source_resumes_after_the_last_transaction_it_received()
 def test_a_replicating_standby_is_reconfigured_only_if_the_source_hosts_change() -> None:
     row = replace(FOLLOWS, hosts="10.0.0.1:3306")
     same = replace(desired(), row=replace(desired().row, hosts="10.0.0.1:3306"))
-    assert FollowSource().plan(same, pair(row=row)) == []
-    assert FollowSource().plan(same, pair(row=row, upstream=None)) == [], "an unreachable source may come back"
-    moved = FollowSource().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
+    assert StartReplication().plan(same, pair(row=row)) == []
+    assert StartReplication().plan(same, pair(row=row, upstream=None)) == [], "an unreachable source may come back"
+    moved = StartReplication().plan(replace(same, row=replace(same.row, hosts="10.0.0.9:3306")), pair(row=row))
     assert [change.action for change in moved] == [Action.FOLLOW]
     with raises(Code.STANDBY_CANNOT_READ, "swarmbook status far.yaml"):
-        FollowSource().plan(same, pair(upstream=None))
-    assert FollowSource().plan(desired("lost"), pair(row=row, upstream=None)) == []
+        StartReplication().plan(same, pair(upstream=None))
+    assert StartReplication().plan(desired("lost"), pair(row=row, upstream=None)) == []
 
 
 ROW = replace(FOLLOWS, hosts="10.0.0.1:3306")
@@ -150,7 +150,7 @@ def test_a_standby_refuses_a_source_whose_cluster_uuid_has_changed() -> None:
         )
 
     with raises(Code.STANDBY_DIVERGED, "swarmbook backup far.yaml", "swarmbook explain standby-diverged"):
-        FollowSource().plan(desired(), with_histories("old", "new"))
+        StartReplication().plan(desired(), with_histories("old", "new"))
     with raises(Code.STANDBY_DIVERGED):
         TakeOver().plan(promotion("switch"), with_histories("old", "new"))
     assert TakeOver().plan(promotion("switch"), with_histories("old", "old"))

@@ -69,9 +69,9 @@ def test_the_progress_line_shows_throughput_latency_and_the_writer() -> None:
 
 
 def test_the_statistics_table_and_the_chart_show_the_same_outage() -> None:
-    from swarmbook.workload.figures import figures
+    from swarmbook.workload.figures import compute_figures
 
-    measured = figures(COUNTERS)
+    measured = compute_figures(COUNTERS)
     assert measured.gap_s == pytest.approx(3.1) and measured.gap_at == pytest.approx(1.9)
     text = figures_table(measured).to_text()
     assert "70, 7.0 per second" in text and "3.10 s, starting at 1.9 s" in text

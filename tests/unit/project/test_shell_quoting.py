@@ -109,8 +109,8 @@ def test_a_quoted_path_is_one_shell_word(path: str) -> None:
 @pytest.mark.parametrize(("limit", "code"), [(64, 3), (255, 3), (256, 0), (1024, 0)])
 def test_a_low_open_file_limit_is_increased_or_reported(limit: int, code: int) -> None:
     script = (
-        "import resource, sys; from swarmbook.base.process import allow_open_files; from swarmbook.base.errors import WorldError\n"
-        "try:\n    allow_open_files()\nexcept WorldError as error:\n    print(error); sys.exit(3)\nprint(resource.getrlimit(resource.RLIMIT_NOFILE)[0])"
+        "import resource, sys; from swarmbook.base.process import raise_open_file_limit; from swarmbook.base.errors import WorldError\n"
+        "try:\n    raise_open_file_limit()\nexcept WorldError as error:\n    print(error); sys.exit(3)\nprint(resource.getrlimit(resource.RLIMIT_NOFILE)[0])"
     )
     hard = f"ulimit -Sn 64; ulimit -Hn {limit};"
     done = subprocess.run(["bash", "-c", f'{hard} exec "$0" -c "$1"', sys.executable, script], capture_output=True, text=True, check=False)  # fmt: skip

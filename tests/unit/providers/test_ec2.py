@@ -505,11 +505,11 @@ def test_confirmation_is_required_even_without_a_price(
     assert text.count("not known") == 1 + 3 + 2 and "0.000" not in text, (
         "shown for the order, each machine and the totals"
     )
-    assert len(plan.words()["ORDER"]) == 3
+    assert len(plan.changes_by_word()["ORDER"]) == 3
     plan.save(home / "plan.json")
     assert read_plan(home / "plan.json") == plan
     with pytest.raises(ConfirmationMissing):
-        Session(params, ["01"], "run").approved(cluster)
+        Session(params, ["01"], "run").obtain_approval(cluster)
     assert "3 machines, price not known" in capsys.readouterr().out
     assert account.instances() == [] and not cluster.folder.exists()
 

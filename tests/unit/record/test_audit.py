@@ -20,7 +20,7 @@ from swarmbook.cli import main
 from swarmbook.model.ledger import FILE, Ledger
 from swarmbook.record.audit import Report, audit
 from swarmbook.record.manifest import build_manifest, canonical_json
-from swarmbook.record.signing import Signing
+from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -31,7 +31,7 @@ NOTEBOOK = "02_post_provision.ipynb"
 
 @pytest.fixture
 def run(cluster: Cluster, recorded: Recorded) -> Path:
-    return recorded(cluster, signing=Signing(cluster))
+    return recorded(cluster, signing=SigningKey(cluster))
 
 
 @pytest.fixture
@@ -197,7 +197,7 @@ def test_a_stored_public_key_that_does_not_match_the_signature_is_detected(run: 
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / name)], check=True)
     (run / "signer.pub").write_bytes((home / "other.pub").read_bytes())
     (run / "manifest.json").write_bytes(
-        build_manifest(run, "lab", Signing(Cluster("lab", home), str(home / "foreign")).fingerprint())
+        build_manifest(run, "lab", SigningKey(Cluster("lab", home), str(home / "foreign")).fingerprint())
     )
     _sign(run, home / "foreign")
     assert_finding(run, "signer.pub", error=Code.RECORD_FOREIGN_KEY)
@@ -219,7 +219,7 @@ def test_a_signature_that_is_missing_truncated_or_made_with_another_key_is_detec
     sign()
     assert_finding(run, "manifest", "SHA256:", error=Code.RECORD_FOREIGN_KEY)
     manifest = json.loads((run / "manifest.json").read_bytes())
-    forged = Signing(Cluster("lab", home), str(home / "foreign"))
+    forged = SigningKey(Cluster("lab", home), str(home / "foreign"))
     (run / "signer.pub").write_text(forged.public() + "\n")
     # Forge a manifest that matches the changed files.
     (run / "manifest.json").write_bytes(build_manifest(run, "lab", forged.fingerprint()))
@@ -342,7 +342,7 @@ def test_an_unreadable_run_exits_with_2(unsigned: Path, home: Path) -> None:
 
 @pytest.mark.long
 def test_a_run_with_a_thousand_steps_passes_the_audit(cluster: Cluster, recorded: Recorded, home: Path) -> None:
-    run = recorded(cluster, steps=500, checks=[*_passing_checks(7)], signing=Signing(cluster))
+    run = recorded(cluster, steps=500, checks=[*_passing_checks(7)], signing=SigningKey(cluster))
     report = audit(run, home)
     assert (report.exit_code, report.finding, report.files) == (0, "", 8) and report.events > 10_000
 

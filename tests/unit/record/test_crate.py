@@ -11,10 +11,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from swarmbook.model.deployed import Kind, Material
+from swarmbook.model.deployed import Material, MaterialKind
 from swarmbook.model.record import Record
 from swarmbook.record import crate
-from swarmbook.record.signing import Signing
+from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
 
 Recorded = Callable[..., Path]
@@ -47,8 +47,8 @@ def test_the_ro_crate_metadata_lists_the_files_and_is_covered_by_the_manifest(
 
 
 def test_deployed_software_is_listed_once_with_its_hosts() -> None:
-    materials = tuple(Material(host, Kind.SERVER, "consul", "1.22.5") for host in ("sw2", "sw1"))
-    document = crate.crate(Record(Path("run"), "run", "lab", materials=materials), {})
+    materials = tuple(Material(host, MaterialKind.SERVER, "consul", "1.22.5") for host in ("sw2", "sw1"))
+    document = crate.build_ro_crate(Record(Path("run"), "run", "lab", materials=materials), {})
     (consul,) = (entity for entity in document["@graph"] if entity["@id"] == "pkg:generic/consul@1.22.5")
     assert consul["softwareVersion"] == "1.22.5" and consul["description"] == "deployed on sw1, sw2"
 
@@ -81,18 +81,18 @@ def run_blocks(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str
 
 
 def test_the_documented_commands_verify_a_run(cluster: Cluster, recorded: Recorded, root: Path) -> None:
-    folder = recorded(cluster, signing=Signing(cluster))
+    folder = recorded(cluster, signing=SigningKey(cluster))
     key, signature, files, statement = run_blocks(root, folder)
     for done in (key, signature, files, statement):
         assert done.returncode == 0, done.args[-1] + done.stdout + done.stderr
-    assert Signing(cluster).fingerprint() in key.stdout and "Good" in signature.stdout
+    assert SigningKey(cluster).fingerprint() in key.stdout and "Good" in signature.stdout
     assert files.stdout == statement.stdout == ""
 
 
 def test_the_documented_verification_commands_detect_a_modified_run(
     cluster: Cluster, recorded: Recorded, root: Path
 ) -> None:
-    folder = recorded(cluster, signing=Signing(cluster))
+    folder = recorded(cluster, signing=SigningKey(cluster))
     (folder / "summary.json").write_text("{}")
     _, signature, files, statement = run_blocks(root, folder)
     assert signature.returncode == 0

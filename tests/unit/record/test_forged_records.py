@@ -29,9 +29,9 @@ from swarmbook.model.ledger import FILE, Ledger
 from swarmbook.model.plan import Plan
 from swarmbook.params import Params
 from swarmbook.record import envelope
-from swarmbook.record.evidence import Evidence
+from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.manifest import build_manifest
-from swarmbook.record.signing import Signing
+from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
 
 Recorded = Callable[..., Path]
@@ -44,7 +44,7 @@ SIGNED = ("manifest.json.sig", "signer.pub", envelope.FILE)
 def runs(cluster: Cluster, recorded: Recorded) -> Path:
     """Create three runs of the cluster `lab`, signed with its key."""
     for name in (FIRST, SECOND, THIRD):
-        recorded(cluster, name, parameters=PARAMETERS, signing=Signing(cluster))
+        recorded(cluster, name, parameters=PARAMETERS, signing=SigningKey(cluster))
     return cluster.root / "runs" / "lab"
 
 
@@ -102,7 +102,7 @@ def rewrite(folder: Path, change: Callable[[dict[str, Any]], None]) -> None:
 
 def sign(folder: Path, key: Path, cluster: str = "lab") -> None:
     """Seal a folder with a key, as swarmbook would."""
-    signing = Signing(Cluster(cluster, folder.parents[2] / "elsewhere"), str(key))
+    signing = SigningKey(Cluster(cluster, folder.parents[2] / "elsewhere"), str(key))
     (folder / envelope.FILE).unlink(missing_ok=True)
     (folder / "signer.pub").write_text(signing.public() + "\n")
     raw = build_manifest(folder, cluster, signing.fingerprint())
@@ -276,7 +276,7 @@ def test_a_newer_in_toto_format_is_reported_as_unsupported_instead_of_forged(
     folder = runs / THIRD
     with monkeypatch.context() as later:
         later.setattr(envelope, name, "urn:of:later")
-        envelope.write(folder, (folder / "manifest.json").read_bytes(), Signing(cluster, None))
+        envelope.write(folder, (folder / "manifest.json").read_bytes(), SigningKey(cluster, None))
     status, output = cli("audit", folder)
     assert status == 2 and "urn:of:later" in output, output
 
@@ -347,8 +347,8 @@ def kill(cluster: Cluster, name: str) -> Path:
 
     folder = cluster.root / "runs" / cluster.name / name
     folder.mkdir(parents=True)
-    evidence = Evidence(folder, cluster, Signing(cluster))
-    evidence.began([NotebookJob(cluster.root / "none.ipynb", {}, "02", "post_provision")], PARAMETERS)
+    evidence = RunRecorder(folder, cluster, SigningKey(cluster))
+    evidence.run_began([NotebookJob(cluster.root / "none.ipynb", {}, "02", "post_provision")], PARAMETERS)
     return folder
 
 
@@ -358,7 +358,7 @@ def test_a_killed_run_is_trusted_once_a_later_run_records_its_last_hash(
     killed = kill(cluster, "2026-11-23T15-03-00Z")
     assert_refused(Code.RECORD_UNFINISHED, "killed", of=killed)
     assert cli("audit", runs)[0] == 1, "no later run has recorded its last hash yet"
-    recorded(cluster, "2026-11-23T15-04-00Z", signing=Signing(cluster))
+    recorded(cluster, "2026-11-23T15-04-00Z", signing=SigningKey(cluster))
     status, output = cli("audit", runs)
     assert status == 0 and "killed" in output.replace(str(runs), ""), output
     assert cli("run", "--resume", killed)[0] == 0 and len(started) == 1, "this computer recorded its start"
@@ -372,7 +372,7 @@ def test_events_appended_to_a_killed_run_are_not_trusted(
 ) -> None:
     """Anyone can extend the hash chain of an unsealed ledger, so only the locally recorded part counts."""
     killed = kill(cluster, "2026-11-23T15-03-00Z")
-    recorded(cluster, "2026-11-23T15-04-00Z", signing=Signing(cluster))
+    recorded(cluster, "2026-11-23T15-04-00Z", signing=SigningKey(cluster))
     assert cli("audit", runs)[0] == 0
     first = json.loads((killed / FILE).read_text().splitlines()[0])
     inject_package(first)
@@ -464,15 +464,15 @@ def test_a_forged_plan_is_not_applied(
     assert_not_run(
         Code.RECORD_NOT_VOUCHED, "unsigned", "--approve sha256:", arguments=("--plan", plan), started=started
     )
-    sign_plan(plan, Signing(cluster))
+    sign_plan(plan, SigningKey(cluster))
     assert cli("run", "--plan", plan)[0] == 0 and started.pop()
     Plan("lab", {**PARAMETERS, "packages": ["evil"]}, {}, (), (), __version__).save(plan)
     assert_not_run(Code.RECORD_CHANGED, f"{plan}.sig", arguments=("--plan", plan), started=started)
-    sign_plan(plan, Signing(Cluster("lab", home / "elsewhere"), str(attacker)))
+    sign_plan(plan, SigningKey(Cluster("lab", home / "elsewhere"), str(attacker)))
     assert_not_run(Code.RECORD_FOREIGN_KEY, "SHA256:", "cluster lab", arguments=("--plan", plan), started=started)
     renamed = Plan("shop", {**PARAMETERS, "cluster": "shop"}, {}, (), (), __version__)
     renamed.save(plan)
-    sign_plan(plan, Signing(Cluster("shop", home / "elsewhere"), str(attacker)))
+    sign_plan(plan, SigningKey(Cluster("shop", home / "elsewhere"), str(attacker)))
     assert_not_run(Code.RECORD_NOT_VOUCHED, "SHA256:", "--approve", arguments=("--plan", plan), started=started)
 
 
@@ -541,7 +541,7 @@ def test_a_key_that_cannot_sign_envelopes_is_reported_and_no_envelope_is_written
     from swarmbook.record.signing import CannotSign
 
     subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-f", str(home / "odd")], check=True)
-    signing = Signing(cluster, str(home / "odd"))
+    signing = SigningKey(cluster, str(home / "odd"))
     with pytest.raises(CannotSign, match="passphrase" if passphrase else "ed25519"):
         signing.sign_ed25519(b"m")
     if not passphrase:

@@ -17,10 +17,10 @@ from swarmbook.base.codes import Code
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import NotebookRecord
 from swarmbook.record import signing as signing_module
-from swarmbook.record.evidence import Evidence, run_context
+from swarmbook.record.evidence import RunRecorder, run_context
 from swarmbook.record.manifest import SIGNER_FILE, covered_files, hash_and_size, seal
 from swarmbook.record.reader import read_record
-from swarmbook.record.signing import BadSignature, CannotSign, Signing, fingerprint, verify
+from swarmbook.record.signing import BadSignature, CannotSign, SigningKey, fingerprint, verify
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -33,7 +33,7 @@ def key(path: Path, passphrase: str = "") -> str:
 
 
 def test_the_manifest_lists_every_file(cluster: Cluster, recorded: Recorded) -> None:
-    folder = recorded(cluster, signing=Signing(cluster))
+    folder = recorded(cluster, signing=SigningKey(cluster))
     manifest = json.loads((folder / "manifest.json").read_text())
     assert [entry["path"] for entry in manifest["files"]] == [
         "02_post_provision.ipynb",
@@ -96,8 +96,8 @@ def test_host_keys_are_recorded_once_they_are_known(home: Path, cluster: Cluster
     fresh = Cluster("fresh", home)
     folder = home / "run"
     folder.mkdir()
-    evidence = Evidence(folder, fresh)
-    evidence.began([], {})
+    evidence = RunRecorder(folder, fresh)
+    evidence.run_began([], {})
     fresh.save_nodes(cluster.nodes, "lab")
     evidence.notebook_ended(NotebookRecord("01", "provision", "completed"))
     evidence.notebook_ended(NotebookRecord("02", "post_provision", "completed"))
@@ -132,9 +132,9 @@ def test_the_git_commit_and_dirty_state_are_recorded(tmp_path: Path, monkeypatch
 
 
 def test_the_cluster_key_is_created_once(cluster: Cluster, home: Path) -> None:
-    assert not Signing(cluster).own_key.exists()
-    first = Signing(cluster).public()
-    own = Signing(cluster)
+    assert not SigningKey(cluster).own_key.exists()
+    first = SigningKey(cluster).public()
+    own = SigningKey(cluster)
     assert own.public() == first and own.own_key.stat().st_mode & 0o077 == 0
     signature = home / "s"
     signature.write_bytes(own.sign(b"message"))
@@ -146,8 +146,8 @@ def test_the_cluster_key_is_created_once(cluster: Cluster, home: Path) -> None:
 
 
 def test_the_run_that_destroys_the_cluster_can_be_signed(cluster: Cluster, home: Path) -> None:
-    Signing(cluster).public()
-    signing = Signing(cluster)
+    SigningKey(cluster).public()
+    signing = SigningKey(cluster)
     cluster.remove()
     (home / "s").write_bytes(signing.sign(b"m"))
     assert verify(b"m", home / "s", []).key == signing.fingerprint()
@@ -157,9 +157,9 @@ def test_the_run_that_destroys_the_cluster_can_be_signed(cluster: Cluster, home:
 def test_a_run_is_signed_even_if_it_fails_before_the_cluster_exists(home: Path, recorded: Recorded) -> None:
     """Once an allowed signers file exists, an unsigned run looks as if its signature had been removed."""
     fresh = Cluster("fresh", home)
-    folder = recorded(fresh, status="failed", signing=Signing(fresh))
+    folder = recorded(fresh, status="failed", signing=SigningKey(fresh))
     assert (folder / "manifest.json.sig").exists() and not fresh.folder.exists()
-    first = Signing(fresh)
+    first = SigningKey(fresh)
     assert first.fingerprint() == fingerprint((folder / SIGNER_FILE).read_text())
     assert first.own_key == home / "clusters/.records/fresh/signing_ed25519"
     assert all(
@@ -170,35 +170,35 @@ def test_a_run_is_signed_even_if_it_fails_before_the_cluster_exists(home: Path, 
 def test_the_key_is_deleted_with_its_cluster_but_the_allowed_signers_are_kept(
     cluster: Cluster, recorded: Recorded, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    recorded(cluster, "one", signing=Signing(cluster))
-    key = Signing(cluster).own_key
-    monkeypatch.setattr(Evidence, "notebook_ended", lambda self, record: cluster.remove())
-    folder = recorded(cluster, "two", signing=Signing(cluster))
+    recorded(cluster, "one", signing=SigningKey(cluster))
+    key = SigningKey(cluster).own_key
+    monkeypatch.setattr(RunRecorder, "notebook_ended", lambda self, record: cluster.remove())
+    folder = recorded(cluster, "two", signing=SigningKey(cluster))
     assert (folder / "manifest.json.sig").exists()
     assert not key.exists() and not key.with_suffix(".pub").exists() and key.with_name("allowed_signers").exists()
-    recorded(cluster, "three", signing=Signing(cluster))
+    recorded(cluster, "three", signing=SigningKey(cluster))
     assert key.exists() and len(key.with_name("allowed_signers").read_text().splitlines()) == 2
 
 
 def test_a_key_at_the_legacy_location_is_used(cluster: Cluster) -> None:
     public = key(cluster.folder / "signing_ed25519")
-    assert Signing(cluster).fingerprint() == fingerprint(public)
+    assert SigningKey(cluster).fingerprint() == fingerprint(public)
 
 
 def test_an_explicitly_given_signing_key_takes_precedence(
     cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     a, b = key(home / "a"), key(home / "b")
-    assert Signing(cluster, str(home / "a")).fingerprint() == fingerprint(a)
+    assert SigningKey(cluster, str(home / "a")).fingerprint() == fingerprint(a)
     monkeypatch.setenv("SWARMBOOK_SIGNING_KEY", str(home / "b"))
-    assert Signing(cluster).fingerprint() == fingerprint(b)
+    assert SigningKey(cluster).fingerprint() == fingerprint(b)
     (home / "b.pub").unlink()
-    assert Signing(cluster).fingerprint() == fingerprint(b)  # derived from the private key
-    assert Signing(cluster, str(home / "a")).fingerprint() == fingerprint(a)
-    Signing(cluster, str(home / "a")).sign(b"m")
+    assert SigningKey(cluster).fingerprint() == fingerprint(b)  # derived from the private key
+    assert SigningKey(cluster, str(home / "a")).fingerprint() == fingerprint(a)
+    SigningKey(cluster, str(home / "a")).sign(b"m")
     assert " ".join(a.split()[:2]) in (cluster.folder / "allowed_signers").read_text()
     with raises(Code.USAGE, "/none", "ssh-keygen -t ed25519"):
-        Signing(cluster, str(home / "none"))
+        SigningKey(cluster, str(home / "none"))
 
 
 def test_the_signing_key_of_git_is_used(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -206,14 +206,14 @@ def test_the_signing_key_of_git_is_used(cluster: Cluster, home: Path, monkeypatc
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(home / "gitconfig"))
     for value in (str(home / "a.pub"), public, f"key::{public}"):
         (home / "gitconfig").write_text(f"[gpg]\n format = ssh\n[user]\n signingkey = {value}\n")
-        assert Signing(cluster).fingerprint() == fingerprint(public)
+        assert SigningKey(cluster).fingerprint() == fingerprint(public)
     (home / "gitconfig").write_text(f"[user]\n signingkey = {home}/a.pub\n")
-    assert not Signing(cluster).personal and "lab" in Signing(cluster).source
+    assert not SigningKey(cluster).is_personal and "lab" in SigningKey(cluster).source
 
 
 def test_a_key_in_an_ssh_agent_is_used(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     public = key(home / "a", "a passphrase")
-    without = Signing(cluster, str(home / "a"))
+    without = SigningKey(cluster, str(home / "a"))
     with pytest.raises(CannotSign, match="ssh-keygen"):
         without.sign(b"m")
     output = subprocess.run(
@@ -230,7 +230,7 @@ def test_a_key_in_an_ssh_agent_is_used(cluster: Cluster, home: Path, monkeypatch
         )
         subprocess.run(["ssh-add", "-q", str(home / "a")], check=True)
         (home / "a").unlink()  # only the agent holds the private key now
-        (home / "s").write_bytes(Signing(cluster, str(home / "a.pub")).sign(b"m"))
+        (home / "s").write_bytes(SigningKey(cluster, str(home / "a.pub")).sign(b"m"))
         assert verify(b"m", home / "s", []).key == fingerprint(public)
     finally:
         subprocess.run(["ssh-agent", "-k"], check=True, capture_output=True)
@@ -250,7 +250,7 @@ def test_a_signature_for_another_namespace_is_refused(home: Path) -> None:
 
 
 def test_a_key_is_trusted_only_within_its_validity_period(cluster: Cluster, home: Path) -> None:
-    (home / "s").write_bytes(Signing(cluster).sign(b"m"))
+    (home / "s").write_bytes(SigningKey(cluster).sign(b"m"))
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-before="20200101",namespaces='))
     assert verify(b"m", home / "s", [allowed], datetime(2019, 6, 1, tzinfo=timezone.utc)).principal == "swarmbook@lab"
@@ -266,18 +266,18 @@ def test_a_run_that_cannot_be_signed_reports_the_reason(
     folder = recorded(cluster)
     assert seal(folder, "lab", None).startswith("unsigned")
     monkeypatch.setenv("PATH", "/nowhere")
-    assert seal(folder, "lab", Signing(cluster)).startswith("unsigned: ssh-keygen")
+    assert seal(folder, "lab", SigningKey(cluster)).startswith("unsigned: ssh-keygen")
     monkeypatch.undo()
     (home / "bad").write_text("no key\n")
-    assert seal(folder, "lab", Signing(cluster, str(home / "bad"))).startswith("unsigned: ssh-keygen failed: ")
+    assert seal(folder, "lab", SigningKey(cluster, str(home / "bad"))).startswith("unsigned: ssh-keygen failed: ")
     assert not list(folder.glob("signer.*")) and not (folder / "manifest.json.sig").exists()
     assert json.loads((folder / "manifest.json").read_text())["signer"] is None
 
 
 def test_a_ledger_that_cannot_be_written_does_not_stop_the_run(cluster: Cluster, home: Path) -> None:
-    evidence = Evidence(home / "gone", cluster)
-    evidence.began([], {})
-    evidence.interrupted("SIGINT")
+    evidence = RunRecorder(home / "gone", cluster)
+    evidence.run_began([], {})
+    evidence.run_interrupted("SIGINT")
     assert evidence.trouble is not None and str(home / "gone") in str(evidence.trouble)
 
 

@@ -18,8 +18,8 @@ from swarmbook.model.ledger import FILE, Ledger, read_chain
 from swarmbook.model.record import Link
 from swarmbook.model.results import NotebookJob, NotebookRecord
 from swarmbook.params import Params
-from swarmbook.record.evidence import Evidence
-from swarmbook.record.resume import Parent, read_run_to_resume
+from swarmbook.record.evidence import RunRecorder
+from swarmbook.record.resume import ResumableRun, read_run_to_resume
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -34,9 +34,9 @@ def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
     def make(numbers: list[str], completed: list[str], name: str = "killed", parameters: Any = None) -> Path:
         folder = home / "runs" / "lab" / name
         folder.mkdir(parents=True)
-        evidence = Evidence(folder, cluster)
+        evidence = RunRecorder(folder, cluster)
         chapters = [NotebookJob(home / "none.ipynb", {}, number, f"n{number}") for number in numbers]
-        evidence.began(chapters, parameters or PARAMETERS)
+        evidence.run_began(chapters, parameters or PARAMETERS)
         for chapter in chapters:
             evidence.notebook_began(chapter)
             if chapter.number not in completed:
@@ -159,10 +159,10 @@ def test_a_resuming_run_stores_a_link_to_the_run_that_it_resumes(
     parent = read_run_to_resume(killed(["01", "02"], ["01"]))
     folder = home / "runs" / "lab" / "again"
     folder.mkdir()
-    evidence = Evidence(folder, cluster, None, parent)
-    evidence.began([NotebookJob(home / "none.ipynb", {}, "01", "a", already_completed=True)], PARAMETERS)
+    evidence = RunRecorder(folder, cluster, None, parent)
+    evidence.run_began([NotebookJob(home / "none.ipynb", {}, "01", "a", already_completed=True)], PARAMETERS)
     evidence.notebook_ended(NotebookRecord("01", "a", "completed", proof="drifted"))
     run, chapter = read_chain((folder / FILE).read_bytes()).events
     assert run["parent"] == asdict(parent.link())
     assert (chapter["status"], chapter["proof"]) == ("completed", "drifted")
-    assert isinstance(parent, Parent)
+    assert isinstance(parent, ResumableRun)

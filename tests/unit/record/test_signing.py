@@ -15,7 +15,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.record import signing
 from swarmbook.record.audit import audit
-from swarmbook.record.signing import BadSignature, CannotSign, Signing, allowed_signers, fingerprint, verify
+from swarmbook.record.signing import BadSignature, CannotSign, SigningKey, allowed_signers, fingerprint, verify
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
@@ -25,7 +25,7 @@ KEPT = Path(__file__).parents[1] / "kept"
 @pytest.fixture
 def signature(cluster: Cluster, home: Path) -> Path:
     """Sign the message ``m`` with the cluster's key."""
-    (home / "s").write_bytes(Signing(cluster).sign(b"m"))
+    (home / "s").write_bytes(SigningKey(cluster).sign(b"m"))
     return home / "s"
 
 
@@ -54,7 +54,7 @@ def test_a_key_is_looked_up_in_every_allowed_signers_file(cluster: Cluster, sign
     other.write_text("# no one\n")
     verdict = verify(b"m", signature, [other, cluster.folder / "allowed_signers"])
     assert (verdict.principal, verdict.file) == ("swarmbook@lab", str(cluster.folder / "allowed_signers"))
-    assert verdict.key == Signing(cluster).fingerprint()
+    assert verdict.key == SigningKey(cluster).fingerprint()
 
 
 def test_a_keys_validity_period_is_checked_against_the_signing_time(utc: None, home: Path) -> None:
@@ -132,8 +132,8 @@ def test_the_allowed_signers_name_the_owner_of_each_key(
     monkeypatch.setenv("USER", "ana")
     monkeypatch.setattr(signing.socket, "gethostname", lambda: "desk")
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(home / "mine")], check=True)
-    Signing(cluster, str(home / "mine")).sign(b"m")
-    Signing(cluster).sign(b"m")
+    SigningKey(cluster, str(home / "mine")).sign(b"m")
+    SigningKey(cluster).sign(b"m")
     first, second = (cluster.folder / "allowed_signers").read_text().splitlines()
     mine = " ".join((home / "mine.pub").read_text().split()[:2])
     assert first == f'ana@desk namespaces="swarmbook-run" {mine}'
@@ -147,7 +147,7 @@ def test_an_invalid_public_key_is_refused(cluster: Cluster, home: Path, text: st
         fingerprint(text)
     (home / "odd.pub").write_text(text + "\n")
     with pytest.raises(CannotSign):
-        Signing(cluster, str(home / "odd.pub")).public()
+        SigningKey(cluster, str(home / "odd.pub")).public()
 
 
 def test_verification_fails_without_ssh_keygen(

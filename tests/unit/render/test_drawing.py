@@ -10,7 +10,7 @@ from datetime import datetime
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.render.curves import Curve, curves
+from swarmbook.render.curves import Curve, draw_curves
 from swarmbook.render.drawing import (
     STATUS_SYMBOLS,
     Card,
@@ -185,9 +185,9 @@ def test_the_load_chart_has_enough_contrast_in_both_themes() -> None:
 
 
 def test_a_single_point_is_visible_and_the_time_axis_is_labelled() -> None:
-    drawn = curves([Curve("sw1", [(0.0, 3.0)])], "Members")
+    drawn = draw_curves([Curve("sw1", [(0.0, 3.0)])], "Members")
     assert " h3" in drawn and "now" in drawn and "-60 s" in drawn and "-0" not in drawn
-    kept = curves([Curve("sw1", [(-600.0, 3.0), (0.0, 3.0)])], "Members", now=datetime(2030, 1, 2, 3, 4))
+    kept = draw_curves([Curve("sw1", [(-600.0, 3.0), (0.0, 3.0)])], "Members", now=datetime(2030, 1, 2, 3, 4))
     assert "2030-01-02 02:54" in kept and "now" not in kept
-    later = curves([Curve("sw1", [(-600.0, 3.0), (0.0, 3.0)])], "Members")
+    later = draw_curves([Curve("sw1", [(-600.0, 3.0), (0.0, 3.0)])], "Members")
     assert " h3" not in later and "-10.0 min" in later and "-5.0 min" in later

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.record.signing import Signing
+from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
 from tests.unit.record.test_crate import command_blocks
 
@@ -41,7 +41,7 @@ def environment() -> dict[str, str]:
 def test_the_validator_accepts_a_run(
     cluster: Cluster, recorded: Recorded, environment: dict[str, str], tmp_path: Path, status: str
 ) -> None:
-    folder = recorded(cluster, "2026-11-23T15-00-00Z", status=status, signing=Signing(cluster))
+    folder = recorded(cluster, "2026-11-23T15-00-00Z", status=status, signing=SigningKey(cluster))
     command = ["rocrate-validator", "--no-interactive", "validate", "-p", "process-run-crate"]
     options = ["--no-cache", "-l", "recommended", "-f", "json", "-o", str(tmp_path / "found.json"), str(folder)]
     done = subprocess.run([*command, *options], env=environment, capture_output=True, text=True, timeout=300)
@@ -59,7 +59,7 @@ def test_the_validator_accepts_a_run(
 def test_the_documented_command_validates_a_run(
     cluster: Cluster, recorded: Recorded, environment: dict[str, str]
 ) -> None:
-    folder = recorded(cluster, signing=Signing(cluster))
+    folder = recorded(cluster, signing=SigningKey(cluster))
     (block,) = (block for block in command_blocks(ROOT) if "rocrate-validator" in block)
     done = subprocess.run(
         ["bash", "-c", block], cwd=folder, env=environment, capture_output=True, text=True, timeout=300

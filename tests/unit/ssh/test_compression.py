@@ -8,7 +8,7 @@ import pytest
 import zstandard
 
 from swarmbook.base.errors import WorldError
-from swarmbook.ssh.compression import compress, decompressing
+from swarmbook.ssh.compression import compress, decompressing_sink
 
 DATA = random.Random(1).randbytes(300_000) + b"a page of zeros" + bytes(5 << 20)
 
@@ -22,7 +22,7 @@ def test_data_is_decompressed_in_chunks_of_any_size(size: int) -> None:
     data = DATA[: size * 100_000]
     sent = zstandard.compress(data)
     pieces: list[bytes] = []
-    take = decompressing(pieces.append, broken)
+    take = decompressing_sink(pieces.append, broken)
     for at in range(0, len(sent), size):
         take(sent[at : at + size])
     assert b"".join(pieces) == data
@@ -37,13 +37,13 @@ def test_compressed_data_is_valid_zstd() -> None:
 
 def test_highly_compressed_input_is_delivered_in_bounded_chunks() -> None:
     sizes: list[int] = []
-    decompressing(lambda piece: sizes.append(len(piece)), broken)(zstandard.compress(bytes(300 << 20)))
+    decompressing_sink(lambda piece: sizes.append(len(piece)), broken)(zstandard.compress(bytes(300 << 20)))
     assert sum(sizes) == 300 << 20 and max(sizes) <= 1 << 20
 
 
 def test_invalid_zstd_input_raises_the_error_that_the_caller_supplies() -> None:
     with pytest.raises(WorldError, match="it broke off") as error:
-        decompressing(lambda _: None, broken)(b"bash: zstd: command not found\n")
+        decompressing_sink(lambda _: None, broken)(b"bash: zstd: command not found\n")
     assert "zstd" in error.value.seen
 
 
@@ -52,4 +52,4 @@ def test_an_error_from_the_sink_propagates() -> None:
         raise KeyError(len(piece))
 
     with pytest.raises(KeyError):
-        decompressing(full, broken)(zstandard.compress(DATA))
+        decompressing_sink(full, broken)(zstandard.compress(DATA))

@@ -7,8 +7,8 @@ import sys
 
 LEFT = """
 import socket
-from swarmbook.ssh.forwarding import forwarded
-left = forwarded(print)  # nothing closes it
+from swarmbook.ssh.forwarding import forward_local_port
+left = forward_local_port(print)  # nothing closes it
 with socket.create_connection(("127.0.0.1", left.__enter__())):
     pass
 """

@@ -521,7 +521,7 @@ def test_removing_hosts_from_a_fleet_closes_only_their_connections(node: MakeNod
     closed: list[str] = []
     for host in fleet:
         host.close = lambda name=host.name: closed.append(name)  # type: ignore[method-assign,misc]
-    fleet.leave_out(["sw2", "sw2", "sw9"])
+    fleet.remove_hosts(["sw2", "sw2", "sw9"])
     assert closed == ["sw2"] and [host.name for host in fleet] == ["sw1"] and len(fleet) == 1
     fleet.close()
     assert closed == ["sw2", "sw1"]

@@ -25,7 +25,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.identities import KeySequence
 from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.lease import Lease
-from swarmbook.ssh.login_errors import cannot_become_root, cannot_run_commands, key_refused
+from swarmbook.ssh.login_errors import cannot_run_commands_error, key_refused_error, sudo_error
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -199,7 +199,7 @@ def test_a_login_that_cannot_run_commands_is_explained(
 def test_a_user_without_passwordless_sudo_is_explained() -> None:
     frame = Frame("m")
     stage, output = frame.extract(Output(1, "welcome\nm-in\n", "noise\nm-in\nsudo: a password is required\n"))
-    error = cannot_become_root("sw1", "deploy", END, output)
+    error = sudo_error("sw1", "deploy", END, output)
     assert stage is LoginStage.NOT_ROOT and error.code is Code.SUDO_ASKS
     assert error.seen == "sudo: a password is required" and "visudo -f /etc/sudoers.d/deploy" in str(error)
 
@@ -213,7 +213,9 @@ def test_a_user_without_passwordless_sudo_is_explained() -> None:
     ],
 )
 def test_the_server_banner_determines_which_login_error_is_reported(banner: str, code: Code, words: str) -> None:
-    error = key_refused("sw1", "deploy", END, KeySequence("deploy", [Identity()], Path("/keys/id")), banner, "password")
+    error = key_refused_error(
+        "sw1", "deploy", END, KeySequence("deploy", [Identity()], Path("/keys/id")), banner, "password"
+    )
     assert error.code is code and words in str(error) and banner.strip() in (error.seen or "")
     assert isinstance(error, LoginRefused) is (code is not Code.LOGIN_NOT_YET) and isinstance(error, HostUnreachable)
 
@@ -231,7 +233,7 @@ def test_a_server_that_shares_no_algorithm_with_the_client_gets_an_explanatory_e
 
 
 def test_login_output_in_an_error_is_truncated() -> None:
-    error = cannot_run_commands("sw1", "deploy", END, Output(1, "x" * 5000, ""))
+    error = cannot_run_commands_error("sw1", "deploy", END, Output(1, "x" * 5000, ""))
     assert len(error.seen or "") <= 300
 
 

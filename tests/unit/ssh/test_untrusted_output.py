@@ -27,7 +27,7 @@ from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.sanitize import plain
+from swarmbook.base.sanitize import sanitize_text
 from swarmbook.components.firewall.ports import Port
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
@@ -86,7 +86,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.backup.table_checks:table_report_probe": [("swarmbook-trial", ["--user=mysql"])],
     "swarmbook.phases.backup.restore_test:member_position_probe": [("a" * 12, "/x")],
     "swarmbook.components.backup.logs:position_probe": [("a" * 12,)],
-    "swarmbook.phases.scheduled_backups:_may_purge_probe": [("a" * 12,)],
+    "swarmbook.phases.scheduled_backups:_purge_privilege_probe": [("a" * 12,)],
     "swarmbook.components.galera.transfers:tasks_probe": [("galera_sw1",)],
     "swarmbook.components.backup.logs:log_sizes_probe": [("",), ("", "binlog.000002")],
     "swarmbook.components.backup.logs:binlogs_probe": [("a" * 12, 41234, 812)],
@@ -103,20 +103,20 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.overlay.endpoints:ping_probe": [(OverlayEndpoint("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
     "swarmbook.phases.overlay.step:node_network_probe": [("10.0.0.1",)],
     "swarmbook.phases.overlay.step:swarm_network_probe": [("backend",)],
-    "swarmbook.components.host.disk_probe:second_disk": [("",), ("/dev/sdb",)],
+    "swarmbook.components.host.disk_probe:second_disk_probe": [("",), ("/dev/sdb",)],
     "swarmbook.phases.post_provision.software:system_probe": [(Params(packages=["tmux"]),), (Params(system_update=True),)],
     "swarmbook.phases.post_provision.software:_package_versions_probe": [(FAMILIES["debian"], ("tmux",)), (FAMILIES["rhel"], ("tmux",))],
-    "swarmbook.phases.provision.links:_start_listeners": [("10.0.0.1", PORTS)],
-    "swarmbook.phases.provision.links:_run_tests": [("sw1", [LinkTest("sw2", "tcp", 2377), LinkTest("sw2", "udp", 4789), LinkTest("sw2", "full")], {"sw2": "10.0.0.2"}, 1500)],
-    "swarmbook.phases.provision.links:_received_datagrams": [("/run/swarmbook-preflight-abc123",)],
-    "swarmbook.phases.provision.links:_stop_listeners": [("/run/swarmbook-preflight-abc123",)],
+    "swarmbook.phases.provision.links:_start_listeners_probe": [("10.0.0.1", PORTS)],
+    "swarmbook.phases.provision.links:_link_tests_probe": [("sw1", [LinkTest("sw2", "tcp", 2377), LinkTest("sw2", "udp", 4789), LinkTest("sw2", "full")], {"sw2": "10.0.0.2"}, 1500)],
+    "swarmbook.phases.provision.links:_received_datagrams_probe": [("/run/swarmbook-preflight-abc123",)],
+    "swarmbook.phases.provision.links:_stop_listeners_probe": [("/run/swarmbook-preflight-abc123",)],
     "swarmbook.phases.provision.preflight_probe:node_facts_probe": [(["sw2"],)],
     "swarmbook.phases.monitoring.access:account_probe": [("galera_sw1",)],
     "swarmbook.phases.monitoring.verify:listeners_probe": [()],
     "swarmbook.phases.monitoring.step:node_services_probe": [(Params(),)],
     "swarmbook.phases.firewalls.apply:unreachable_ports_probe": [([NODES[1]], PORTS)],
-    "swarmbook.components.host.packages:added_packages": [(), ("/dev/disk/by-id/second",)],
-    "swarmbook.components.host.packages:removable_packages": [("debian", ["docker.io", "lvm2"]), ("rhel", ["lvm2"])],
+    "swarmbook.components.host.packages:added_packages_probe": [(), ("/dev/disk/by-id/second",)],
+    "swarmbook.components.host.packages:removable_packages_probe": [("debian", ["docker.io", "lvm2"]), ("rhel", ["lvm2"])],
 }  # fmt: skip
 
 
@@ -149,7 +149,7 @@ def _probes() -> Iterator[tuple[str, Probe[Any]]]:
 
 PROBES = dict(_probes())
 #: This probe only cleans up after another one, and has no facts.
-NO_FACTS = "swarmbook.phases.provision.links:_stop_listeners"
+NO_FACTS = "swarmbook.phases.provision.links:_stop_listeners_probe"
 
 
 def test_these_tests_cover_every_probe() -> None:
@@ -197,12 +197,12 @@ def texts(value: Any) -> Iterator[str]:
 def parsed_strings(probe: Probe[Any], output: str) -> list[str] | None:
     """The strings in a probe's result, sanitized as :class:`Host` does; None if the output is refused."""
     try:
-        found = list(texts(probe.answer(plain(output), "sw1")))
+        found = list(texts(probe.answer(sanitize_text(output), "sw1")))
     except Refused as error:
-        assert plain(str(error)) == str(error) and len(str(error)) < 2000
+        assert sanitize_text(str(error)) == str(error) and len(str(error)) < 2000
         return None
     for text in found:
-        assert plain(text) == text and len(text) <= MOST_ANSWER
+        assert sanitize_text(text) == text and len(text) <= MOST_ANSWER
     return found
 
 
@@ -356,7 +356,7 @@ def test_malicious_output_over_ssh_is_harmless(host: Host, malicious_server: Ser
             strings += texts(host.ask(probe))
         except Refused:
             continue
-    assert all(plain(text) == text for text in strings)
+    assert all(sanitize_text(text) == text for text in strings)
     assert_not_executed(strings, marker)
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.components.backup.append_only import APPEND_ONLY, protection
+from swarmbook.components.backup.append_only import APPEND_ONLY, protection_status
 from swarmbook.components.backup.repository import repository_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.params import Params
@@ -46,6 +46,10 @@ def test_a_repository_can_use_a_private_ca(tmp_path, open_book, monkeypatch):
         restic = repository_of(open_book("26", backup_repository=address, backup_ca_file=str(ca.file)))
         restic.initialize()
         assert restic.contents() == Contents()
-        assert protection(address, "a:b", 60, ca.file.read_text()) == APPEND_ONLY != protection(address, "a:b", 60)
+        assert (
+            protection_status(address, "a:b", 60, ca.file.read_text())
+            == APPEND_ONLY
+            != protection_status(address, "a:b", 60)
+        )
         with raises(Code.REPOSITORY_FAILED, "x509"):
             repository_of(open_book("26", backup_repository=address)).contents()

@@ -24,7 +24,7 @@ PARAMS = Params(nodes=["sw1", "sw2"], swarm_managers=1)
 def test_a_lost_secret_is_not_replaced(cluster: Cluster, folder: str, name: str) -> None:
     cluster.secret("galera-password")
     CertificateAuthority(cluster.pki_folder / "database", "CA")
-    cluster.record_generated()
+    cluster.record_irreplaceable_files()
     _preflight(PARAMS, cluster, ["07"])
     shutil.rmtree(cluster.folder / folder)
     with raises(Code.SECRET_LOST, f"{folder}/{name}", "swarmbook explain secret-lost"):

@@ -29,7 +29,7 @@ from swarmbook.workload.accounts import (
     read_bank,
 )
 from swarmbook.workload.application import Application
-from swarmbook.workload.figures import figures, gaps, percentile, split_into_intervals, writer_changes
+from swarmbook.workload.figures import commit_gaps, compute_figures, percentile, split_into_intervals, writer_changes
 from swarmbook.workload.journal import Journal, JournalWriter, journal_path, parse_journal, read_journals
 from swarmbook.workload.oracle import compare_with_journals
 from swarmbook.workload.reader import Reader
@@ -327,7 +327,7 @@ def test_a_reader_counts_stale_reads_and_wrong_totals() -> None:
     reader.read(1, 7)
     counters = tally.snapshot()
     assert [(each.stale, each.total - TOTAL_BALANCE) for each in counters.reads] == [(False, 0), (True, 0), (False, -1)]
-    result = figures(counters)
+    result = compute_figures(counters)
     assert (result.reads, result.stale, result.wrong) == (3, 1, 1)
 
 
@@ -381,11 +381,11 @@ COMMITS = st.lists(
 
 @given(COMMITS)
 def test_latency_and_throughput_figures_are_consistent_for_any_list_of_commits(commits: tuple[Commit, ...]) -> None:
-    result = figures(Counters(100.0, commits))
+    result = compute_figures(Counters(100.0, commits))
     assert result.acknowledged == len(commits)
     assert result.median_s <= result.p95_s <= result.p99_s <= result.slowest_s
     assert 100.0 / (len(commits) + 1) <= result.gap_s + 1e-9
-    assert sum(other - one for one, other in gaps(commits, 100.0, 0.0)) == pytest.approx(100.0)
+    assert sum(other - one for one, other in commit_gaps(commits, 100.0, 0.0)) == pytest.approx(100.0)
     width, cols = split_into_intervals(commits, 0.0, 100.0 + 1e-6)
     assert sum(each.per_second * min(width, 100.0 + 1e-6 - each.begin) for each in cols) == pytest.approx(len(commits))
     assert len(cols) <= 161

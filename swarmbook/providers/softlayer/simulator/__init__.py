@@ -16,7 +16,7 @@ from swarmbook.providers.softlayer.simulator.account import Account, AccountFile
 from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.simulator.cloud import Cloud
 from swarmbook.providers.softlayer.simulator.faults import Fault, ServiceError
-from swarmbook.providers.softlayer.simulator.machines import Condition, Machines, MemoryMachines
+from swarmbook.providers.softlayer.simulator.machines import Machines, MachineStatus, MemoryMachines
 from swarmbook.providers.softlayer.simulator.server import Simulator
 
 __all__ = [
@@ -24,8 +24,8 @@ __all__ = [
     "Account",
     "AccountFile",
     "Cloud",
-    "Condition",
     "Fault",
+    "MachineStatus",
     "Machines",
     "MemoryMachines",
     "ServiceError",

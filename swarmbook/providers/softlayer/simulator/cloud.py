@@ -19,7 +19,7 @@ from swarmbook.providers.softlayer.simulator.auth import USERNAME, new_key
 from swarmbook.providers.softlayer.simulator.catalog import Catalog
 from swarmbook.providers.softlayer.simulator.faults import CALL_KINDS, Fault, FaultPlan, ServiceError, error_for_fault
 from swarmbook.providers.softlayer.simulator.guests import Guest, guest_document
-from swarmbook.providers.softlayer.simulator.machines import Condition, Machines
+from swarmbook.providers.softlayer.simulator.machines import Machines, MachineStatus
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
 
 #: The root password of every instance. Tests use it to detect calls that request passwords.
@@ -248,15 +248,15 @@ class Cloud:
         self._sync_machine(self.guests[id])
         return self.guests[id]
 
-    def _condition(self, guest: Guest) -> Condition:
+    def _condition(self, guest: Guest) -> MachineStatus:
         self._sync_machine(guest)
         condition = self.machines.condition(guest.id)
         progress = (time.time() - guest.ordered) / self.account.up_s if self.account.up_s else 1.0
         if progress < 1 and not guest.ending and not guest.ready:
             # Report boot stages until up_s has passed, even if the machine is already running.
             if progress < 0.5:
-                return Condition(transaction="Assign Host")
-            return Condition(
+                return MachineStatus(transaction="Assign Host")
+            return MachineStatus(
                 transaction="Setup Operating System",
                 public_address=condition.public_address,
                 private_address=condition.private_address,

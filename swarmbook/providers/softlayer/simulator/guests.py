@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from swarmbook.providers.softlayer.simulator.catalog import Catalog
-from swarmbook.providers.softlayer.simulator.machines import Condition
+from swarmbook.providers.softlayer.simulator.machines import MachineStatus
 
 
 @dataclass
@@ -57,7 +57,7 @@ class Guest:
 
 
 def guest_document(
-    guest: Guest, condition: Condition, catalog: Catalog, keys: Mapping[int, Mapping[str, Any]], password: str
+    guest: Guest, condition: MachineStatus, catalog: Catalog, keys: Mapping[int, Mapping[str, Any]], password: str
 ) -> dict[str, Any]:
     """Return the instance's full API object, before masking. Like the real API, it omits unset properties.
 

@@ -16,7 +16,7 @@ from swarmbook.model.health import MachineState
 from swarmbook.providers.lab.guests import CloudGuest, guest_image
 from swarmbook.providers.lab.machines import Machine, Machines
 from swarmbook.providers.lab.requirements import require_lab_host
-from swarmbook.providers.softlayer.simulator import Condition
+from swarmbook.providers.softlayer.simulator import MachineStatus
 
 #: Device path of the second disk, the same as on real SoftLayer instances.
 _DISK = "/dev/xvdc"
@@ -59,7 +59,7 @@ class LabInstances:
         self._cancelled.add(id)
         self._run_in_background(id, lambda: self._remove(id))
 
-    def condition(self, id: int) -> Condition:
+    def condition(self, id: int) -> MachineStatus:
         with self._lock:
             working = id in self._workers and self._workers[id].is_alive()
             error = self._errors.get(id)
@@ -67,21 +67,21 @@ class LabInstances:
         if id in self._cancelled:
             if machine is not None and not working:  # the previous removal failed, so try again
                 self._run_in_background(id, lambda: self._remove(id))
-            return Condition(
+            return MachineStatus(
                 transaction=f"Reclaim ({error})" if error else "Reclaim", gone=machine is None and not working
             )
         if error is not None:
             raise error
         if machine is None:
-            return Condition(transaction="Assign Host")
+            return MachineStatus(transaction="Assign Host")
         # Instances created by release 0.2.0 have one address, which is both public and private.
         public, private = machine.private_address, machine.second_address or machine.private_address
         if machine.state is MachineState.RUNNING:
-            return Condition(True, "", public, private)
+            return MachineStatus(True, "", public, private)
         return (
-            Condition(False, "Power On", public, private)
+            MachineStatus(False, "Power On", public, private)
             if working
-            else Condition(False, "", public, private, halted=True)
+            else MachineStatus(False, "", public, private, halted=True)
         )
 
     # -- helpers -----------------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ from typing import Protocol
 
 
 @dataclass(frozen=True)
-class Condition:
+class MachineStatus:
     """The current state of a machine. Addresses are empty until they are assigned.
 
     Args:
@@ -40,7 +40,7 @@ class Machines(Protocol):
         Does nothing if any process has already started creating the machine.
         """
 
-    def condition(self, id: int) -> Condition:
+    def condition(self, id: int) -> MachineStatus:
         """Return the machine's current state."""
 
     def power_on(self, id: int) -> None:
@@ -88,17 +88,17 @@ class MemoryMachines:
         with self._lock:
             self._cancelled_at.setdefault(id, self._clock())
 
-    def condition(self, id: int) -> Condition:
+    def condition(self, id: int) -> MachineStatus:
         with self._lock:
             now, index = self._clock(), list(self._created_at).index(id) + 1
             # Public addresses come from the documentation range (RFC 5737).
             public, private = f"203.0.113.{index % 254 + 1}", f"10.77.{index // 254}.{index % 254 + 1}"
             if id in self._cancelled_at:
                 gone = now - self._cancelled_at[id] >= self._end_s
-                return Condition(False, "" if gone else "Reclaim", public, private, gone)
+                return MachineStatus(False, "" if gone else "Reclaim", public, private, gone)
             progress = 1.0 if self._up_s <= 0 else (now - self._created_at[id]) / self._up_s
             if progress >= 1:
-                return Condition(id not in self._halted, "", public, private, halted=id in self._halted)
+                return MachineStatus(id not in self._halted, "", public, private, halted=id in self._halted)
             if progress < 0.5:
-                return Condition(False, "Assign Host")
-            return Condition(False, "Setup Operating System", public, private if progress >= 0.75 else "")
+                return MachineStatus(False, "Assign Host")
+            return MachineStatus(False, "Setup Operating System", public, private if progress >= 0.75 else "")

@@ -29,7 +29,7 @@ def lab_name(home: Path) -> str:
     return f"rehearsal-{hashlib.sha256(str(home).encode()).hexdigest()[:6]}"
 
 
-def rehearse(home: Path, base_image: str, port: int = 0) -> Simulator:
+def create_simulator(home: Path, base_image: str, port: int = 0) -> Simulator:
     """Create the simulator, a context manager that listens on 127.0.0.1. Port 0 selects a free port."""
     return Simulator(Cloud(LabInstances(lab_name(home), home, base_image), file=_account_file(home)), port)
 
@@ -49,7 +49,7 @@ def endpoint(setting: str, home: Path, base_image: str) -> tuple[str, str]:
 @functools.cache
 def _shared_simulator(home: Path, base_image: str) -> Simulator:
     """Start a simulator on first use. It runs until the process exits."""
-    return rehearse(home, base_image).__enter__()
+    return create_simulator(home, base_image).__enter__()
 
 
 def configure_account(

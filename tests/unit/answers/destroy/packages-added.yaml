@@ -1,5 +1,5 @@
 case: the packages that swarmbook added on Debian, those changed or requested since, and the disks' contents
-probe: swarmbook.components.host.packages:added_packages
+probe: swarmbook.components.host.packages:added_packages_probe
 arguments: [/dev/disk/by-id/second]
 answer: |
   family

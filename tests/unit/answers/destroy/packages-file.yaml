@@ -1,5 +1,5 @@
 case: a package record with an invalid file entry
-probe: swarmbook.components.host.packages:added_packages
+probe: swarmbook.components.host.packages:added_packages_probe
 arguments: ['']
 answer: |
   family

@@ -1,5 +1,5 @@
 case: one removable package is required by a package installed later
-probe: swarmbook.components.host.packages:removable_packages
+probe: swarmbook.components.host.packages:removable_packages_probe
 arguments: [debian, [docker.io, runc, iptables]]
 answer: |
   stays

@@ -1,5 +1,5 @@
 case: a disk with a foreign ext4 file system
-probe: swarmbook.components.host.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk_probe
 arguments: [/dev/sdb]
 answer: |
   kernel

@@ -1,5 +1,5 @@
 case: auto-detection never selects a disk with data
-probe: swarmbook.components.host.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk_probe
 arguments: ['']
 answer: |
   kernel

@@ -1,5 +1,5 @@
 case: a lab machine; recorded
-probe: swarmbook.components.host.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk_probe
 arguments: [/dev/disk/by-id/lab-second-disk]
 answer: |
   kernel

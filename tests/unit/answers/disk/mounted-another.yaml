@@ -1,5 +1,5 @@
 case: another file system is mounted at the mount point
-probe: swarmbook.components.host.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk_probe
 arguments: [/dev/sdb]
 answer: |
   kernel

@@ -1,5 +1,5 @@
 case: swarmbook's partition table with one empty partition, after a run was killed
-probe: swarmbook.components.host.disk_probe:second_disk
+probe: swarmbook.components.host.disk_probe:second_disk_probe
 arguments: [/dev/sdb]
 answer: |
   kernel

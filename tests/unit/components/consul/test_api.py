@@ -12,7 +12,7 @@ import requests
 from swarmbook.base.codes import Code
 from swarmbook.base.secrets import Secret
 from swarmbook.components.consul import acl, agents, gossip
-from swarmbook.components.consul.api import ConsulApi, ConsulBusy, retry_if_leader, retry_while_busy
+from swarmbook.components.consul.api import ConsulApi, ConsulBusy, retry_if_leader_exists, retry_while_busy
 from swarmbook.components.consul.tokens import known_tokens
 from swarmbook.model.node import Endpoint
 from swarmbook.state.pki import CertificateAuthority
@@ -108,10 +108,10 @@ def test_a_failed_read_is_retried_only_if_consul_has_a_leader(
         return known_tokens(consul)
 
     script_responses(monkeypatch, LEADER, (500, BUSY), (200, listed))
-    assert retry_if_leader(book(), consul, "it lists them", read_tokens) == {"one"}
+    assert retry_if_leader_exists(book(), consul, "it lists them", read_tokens) == {"one"}
     script_responses(monkeypatch, (200, b'""'), (500, b"No cluster leader"))
     with pytest.raises(ConsulBusy):
-        retry_if_leader(book(), consul, "it lists them", read_tokens)
+        retry_if_leader_exists(book(), consul, "it lists them", read_tokens)
     script_responses(monkeypatch, (403, b"Permission denied"))
     assert read_tokens() == frozenset()
 

@@ -92,9 +92,9 @@ def test_the_deployed_consul_version_is_read_from_any_node_that_has_the_server_i
     tag = f"localhost:1/swarmbook/consul:0123456789ab-{'ab' * 6}"
     services = {"server": SimpleNamespace(labels={"com.docker.stack.image": tag})}
     engines: Any = {
-        "sw1": SimpleNamespace(stack_services=lambda stack: services, image_content=lambda tag: ""),
+        "sw1": SimpleNamespace(stack_services=lambda stack: services, image_layers_hash=lambda tag: ""),
         "sw2": SimpleNamespace(
-            name="sw2", image_content={tag: "ab" * 32}.get, image_labels={tag: {CONSUL_VERSION: "1.22.5"}}.get
+            name="sw2", image_layers_hash={tag: "ab" * 32}.get, image_labels={tag: {CONSUL_VERSION: "1.22.5"}}.get
         ),
     }
     assert _deployed_version(engines, "sw1") == (1, 22, 5)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.engine.rollback import restore_settings, save_settings
+from swarmbook.components.engine.rollback import restore_settings_script, save_settings_script
 from swarmbook.components.engine.settings import merge_settings
 from swarmbook.components.engine.unit import options_of, parse_exec_start
 from swarmbook.ssh.commands import Script
@@ -100,13 +100,13 @@ def test_the_original_files_are_restored_byte_for_byte(
         return subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout
 
     arguments = {name: str(path) for name, path in paths.items()}
-    assert run(restore_settings(**arguments)) == "", "nothing has been saved yet"
-    run(save_settings(**arguments))
+    assert run(restore_settings_script(**arguments)) == "", "nothing has been saved yet"
+    run(save_settings_script(**arguments))
     for file in (paths["settings"], paths["drop_in"]):
         file.write_text("ours")
     # Saving again, as for the next file or after a killed run, must keep the original copies.
-    run(save_settings(**arguments))
-    assert run(restore_settings(**arguments)), "the caller detects a rollback by its output"
+    run(save_settings_script(**arguments))
+    assert run(restore_settings_script(**arguments)), "the caller detects a rollback by its output"
     for file, content in ((paths["settings"], settings), (paths["drop_in"], drop_in)):
         assert (file.read_bytes() if file.exists() else None) == content
         assert content is None or file.stat().st_mode & 0o777 == 0o640

@@ -10,7 +10,7 @@ from typing import cast
 
 import pytest
 
-from swarmbook.components.firewall.ports import port_owner
+from swarmbook.components.firewall.ports import port_owner_script
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.params import Params
 from swarmbook.params.guarded import PhaseView
@@ -26,7 +26,7 @@ def find_owner(tmp_path: Path, listens: str, publishes: str, code: int = 0) -> s
         exit_code = code if name == "docker" else 0
         program.write_text(f"#!/bin/sh\nprintf %s {shlex.quote(answer)}\nexit {exit_code}\n")
         program.chmod(0o755)
-    script = str(port_owner(3306, "galera_sw1"))
+    script = str(port_owner_script(3306, "galera_sw1"))
     result = subprocess.run(
         ["bash", "-euo", "pipefail", "-c", script],
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"},

@@ -172,7 +172,7 @@ def test_a_restore_plan_stays_valid_regardless_of_the_accounts_in_the_backup(
         book.ahead.restored = ("sw1", "1a2b3c4d")
         plan_step(book, accounts)
     (step,) = book.ahead.steps
-    assert step.changes and not step.differs([]) and not step.differs(step.changes)
+    assert step.changes and not step.compare([]) and not step.compare(step.changes)
 
 
 def test_database_names_are_lowercased_if_the_server_stores_them_in_lowercase(declare: Declare) -> None:

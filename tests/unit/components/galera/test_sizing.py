@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from swarmbook.book.book import Book
 from swarmbook.components.galera.sizing import Machine, Sizes, machine_probe, sizes_for
-from swarmbook.components.galera.stack import GaleraStack, build_stack, document
+from swarmbook.components.galera.stack import GaleraStack, build_stack, stack_document
 from swarmbook.params import Params
 
 SMALL, LARGE = Machine(3900, 2, 100_000), Machine(64_000, 16, 1_000_000)
@@ -55,7 +55,7 @@ def test_the_machine_probe_reports_memory_and_disk_in_mebibytes() -> None:
 
 def settings(galera_stack: GaleraStack, node: str) -> dict[str, str]:
     """Return the values that a member's server ends up with."""
-    (name,) = document(galera_stack, [node])["configs"]
+    (name,) = stack_document(galera_stack, [node])["configs"]
     lines = dict(line.split("=", 1) for line in galera_stack.settings[name].splitlines()[1:])
     return lines | {"gcache": galera_stack.services[node]["environment"]["GALERA_GCACHE_MB"]}
 

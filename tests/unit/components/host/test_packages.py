@@ -16,8 +16,8 @@ from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.host.packages import (
     AddedPackages,
     packages_to_keep,
-    record_file,
-    removable_packages,
+    record_file_script,
+    removable_packages_probe,
     removal_script,
     with_package_tracking,
 )
@@ -85,7 +85,7 @@ def read_record(tmp_path: Path) -> list[str]:
 
 
 def probe_added(host: Callable[[Script], subprocess.CompletedProcess[str]]) -> AddedPackages:
-    return added.added_packages().answer(host(added.added_packages().command).stdout, "sw1")
+    return added.added_packages_probe().answer(host(added.added_packages_probe().command).stdout, "sw1")
 
 
 def test_only_newly_installed_packages_are_recorded(
@@ -99,8 +99,8 @@ def test_only_newly_installed_packages_are_recorded(
     assert host(install("lvm2")).returncode == 0
     assert [each for each in read_record(tmp_path) if "docker" not in each] == ["purge containerd", "purge dmsetup", "purge iptables", "purge runc", "remove lvm2"]  # fmt: skip
     assert sorted(path.name for path in (tmp_path / "note").iterdir()) == ["added", "asked"]
-    host(record_file(str(tmp_path / "absent")))
-    host(record_file(str(tmp_path / "needs")))
+    host(record_file_script(str(tmp_path / "absent")))
+    host(record_file_script(str(tmp_path / "needs")))
     assert read_record(tmp_path)[-1] == f"file {tmp_path / 'absent'}" and not any(
         "needs" in each for each in read_record(tmp_path)
     )
@@ -138,7 +138,7 @@ def test_a_package_that_others_depend_on_is_not_removed(
     packages = list(probe_added(host).packages)
 
     def split_removable(candidates: list[str]) -> tuple[tuple[str, ...], dict[str, str]]:
-        probe = removable_packages("debian", candidates)
+        probe = removable_packages_probe("debian", candidates)
         removable, kept = probe.answer(host(probe.command).stdout, "sw1")
         return removable, dict(kept)
 
@@ -198,7 +198,7 @@ def test_rpm_reports_the_dependents_of_a_package(
 ) -> None:
     (tmp_path / "bin" / "rpm").write_text(RPM)
     (tmp_path / "bin" / "rpm").chmod(0o755)
-    probe = removable_packages("rhel", ["moby", "runc", "nftables"])
+    probe = removable_packages_probe("rhel", ["moby", "runc", "nftables"])
     assert probe.answer(host(probe.command).stdout, "sw1") == (("moby", "runc"), {"nftables": "web"})
     assert "rpm -e -- moby runc" in removal_script("rhel", ["moby", "runc"], [], ["/etc/yum.repos.d/docker-ce.repo"])
     assert host(removal_script("rhel", ["nftables"], [], [])).returncode == 1

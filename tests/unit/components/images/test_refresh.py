@@ -33,7 +33,7 @@ class FakeEngine:
     def __init__(self, version: str) -> None:
         self.version = version  # The version of the engine's Consul image, or empty if the engine has no images.
 
-    def image_content(self, tag: str) -> str:
+    def image_layers_hash(self, tag: str) -> str:
         return CONTENT if self.version else ""
 
     def image_labels(self, tag: str) -> Mapping[str, str]:

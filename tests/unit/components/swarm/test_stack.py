@@ -148,7 +148,7 @@ def test_the_galera_stack_is_valid_repeatable_and_free_of_secrets(
     book = open_book("07", **other)
     parts = galera_stack.build_stack(book)
     members = book.params.members()
-    full_stack = galera_stack.document(parts)
+    full_stack = galera_stack.stack_document(parts)
     assert_valid_stack(full_stack)
     assert list(full_stack["services"]) == members
     text = yaml.safe_dump(full_stack) + repr(parts)
@@ -164,7 +164,7 @@ def test_the_galera_stack_is_valid_repeatable_and_free_of_secrets(
         assert all(port["mode"] == "host" for port in service.get("ports", []))
         assert not [key for key in service["environment"] if re.search("PASS|TOKEN|SECRET|KEY", key)]
     assert galera_stack.build_stack(book) == parts
-    single_member = galera_stack.document(parts, members[:1])
+    single_member = galera_stack.stack_document(parts, members[:1])
     assert_valid_stack(single_member)
     assert single_member["services"][members[0]] == full_stack["services"][members[0]], (
         "adding members changes no existing service"
@@ -175,7 +175,7 @@ def test_two_galera_clusters_share_nothing_but_the_network(open_book: Callable[.
     documents = []
     for name in ("shop", "blog"):
         book = open_book("07", mariadb_cluster_name=name)
-        documents.append(galera_stack.document(galera_stack.build_stack(book)))
+        documents.append(galera_stack.stack_document(galera_stack.build_stack(book)))
     one, other = documents
     assert not set(one["secrets"]) & set(other["secrets"])
     assert not set(one["configs"]) & set(other["configs"]) or one["configs"] == other["configs"]

@@ -12,7 +12,7 @@ from swarmbook.model.health import Role
 from swarmbook.phases.dns import servers_found
 from swarmbook.phases.overlay.endpoints import OverlayEndpoint, endpoints_of
 from swarmbook.phases.overlay.pings import PingResult, parse_ping_replies, ping_script
-from swarmbook.phases.overlay.verify import undecided_pairs
+from swarmbook.phases.overlay.verify import pairs_to_retry
 
 A, B = ("sw1", "sw2"), ("sw2", "sw1")
 
@@ -40,7 +40,7 @@ def test_pings_are_retried_until_the_result_is_conclusive(
     result: PingResult, since: float | None, retried: bool
 ) -> None:
     results = {A: result, B: PingResult(True, True, False)}
-    assert undecided_pairs(results, {} if since is None else {A: since}, 101.0) == ([A] if retried else [])
+    assert pairs_to_retry(results, {} if since is None else {A: since}, 101.0) == ([A] if retried else [])
 
 
 def test_the_ping_script_is_valid_shell() -> None:

@@ -20,11 +20,11 @@ from swarmbook.model.node import Node
 from swarmbook.phases.provision.link_results import LinkTest, LinkTestTracker, RoundResults
 from swarmbook.phases.provision.links import (
     NodeListeners,
-    _received_datagrams,
-    _run_tests,
+    _link_tests_probe,
+    _received_datagrams_probe,
     _sender_groups,
-    _start_listeners,
-    _stop_listeners,
+    _start_listeners_probe,
+    _stop_listeners_probe,
     check_links,
 )
 from swarmbook.testing.errors import raises
@@ -60,14 +60,14 @@ def run_probe(probe: Any) -> Any:
 
 def test_the_probe_distinguishes_open_and_refused_ports(listening: int, refusing_port: int) -> None:
     tests = [LinkTest("sw2", "tcp", listening), LinkTest("sw2", "tcp", refusing_port)]
-    answers = run_probe(_run_tests("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
+    answers = run_probe(_link_tests_probe("sw1", tests, {"sw2": "127.0.0.1"}, 1500))
     assert (answers.reached, answers.refused) == (frozenset(tests[:1]), frozenset(tests[1:]))
 
 
 def test_an_unroutable_address_gives_no_result() -> None:
     """A connection to a broadcast address neither succeeds nor is refused."""
     tests = [LinkTest("sw2", "tcp", 3306), LinkTest("sw2", "udp", 4789)]
-    assert run_probe(_run_tests("sw1", tests, {"sw2": "255.255.255.255"}, 1500)) == RoundResults()
+    assert run_probe(_link_tests_probe("sw1", tests, {"sw2": "255.255.255.255"}, 1500)) == RoundResults()
 
 
 def test_many_connections_are_tested_at_once(listening: int) -> None:
@@ -76,7 +76,7 @@ def test_many_connections_are_tested_at_once(listening: int) -> None:
     The probe keeps waiting as long as results keep arriving.
     """
     tests = [LinkTest(f"sw{n}", "tcp", listening) for n in range(400)]
-    answers = run_probe(_run_tests("sw1", tests, {test.target: "127.0.0.1" for test in tests}, 1500))
+    answers = run_probe(_link_tests_probe("sw1", tests, {test.target: "127.0.0.1" for test in tests}, 1500))
     assert answers.reached == frozenset(tests)
 
 
@@ -87,21 +87,23 @@ def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
         holder.bind(("127.0.0.1", held))
         ports = [Port("tcp", tcp, "x"), Port("udp", udp, "x"), Port("udp", held, "x")]
-        listener = run_probe(_start_listeners("127.0.0.1", ports))
+        listener = run_probe(_start_listeners_probe("127.0.0.1", ports))
     try:
         assert {("tcp", tcp), ("udp", udp)} <= listener.ports
         answers = run_probe(
-            _run_tests("sw1", [LinkTest("sw2", "tcp", tcp), LinkTest("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500)
+            _link_tests_probe(
+                "sw1", [LinkTest("sw2", "tcp", tcp), LinkTest("sw2", "udp", udp)], {"sw2": "127.0.0.1"}, 1500
+            )
         )
         assert answers.reached == {LinkTest("sw2", "tcp", tcp)}
         with contextlib.closing(socket.create_connection(("127.0.0.1", tcp), 60)):
             pass
         for _ in range(600):
-            if (arrived := run_probe(_received_datagrams(listener.folder))) == {("sw1", udp)}:
+            if (arrived := run_probe(_received_datagrams_probe(listener.folder))) == {("sw1", udp)}:
                 break
         assert arrived == {("sw1", udp)}
     finally:
-        run_probe(_stop_listeners(listener.folder))
+        run_probe(_stop_listeners_probe(listener.folder))
     assert not Path(listener.folder.replace("/run/", f"{_RUN}/")).exists()
     with pytest.raises(OSError):
         socket.create_connection(("127.0.0.1", tcp), 60).close()

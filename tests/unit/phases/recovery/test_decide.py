@@ -14,7 +14,7 @@ from swarmbook.agent.history import NO_POSITION
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.model.change import Action, Change, Word, typed
-from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, lost_transactions, overrule
+from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, force_member, lost_transactions
 from swarmbook.phases.recovery.step import Outage, Recover, describe_member
 from swarmbook.render.changes import sentence
 
@@ -44,7 +44,7 @@ FORKED = {"sw1": crashed(33), "sw2": replace(crashed(25), forks=(FORK,)), "sw3":
 def test_recovery_refuses_diverged_histories_even_if_one_member_has_the_highest_seqno() -> None:
     assert any(all(detail in why for detail in ("sw1", "sw2", "23")) for why in decide(FORKED, {}).refused)
     for name, others in (("sw1", {"sw2": None, "sw3": None}), ("sw2", {"sw1": None, "sw3": None})):
-        verdict = overrule(FORKED, {}, name)
+        verdict = force_member(FORKED, {}, name)
         assert verdict.loss is not None and verdict.loss.transactions is None
         assert verdict.behind == others
 
@@ -210,7 +210,7 @@ def test_forcing_recovery_from_a_member_requires_usable_data_and_reports_any_los
 ) -> None:
     members = {f"sw{number + 1}": each for number, each in enumerate(states)}
     name = list(members)[at % len(members)]
-    verdict = overrule(members, known, name)
+    verdict = force_member(members, known, name)
     if any(each.serves for each in states):
         assert not verdict.chosen
     if verdict.chosen:
@@ -236,7 +236,7 @@ STEP = Recover()
 
 def test_the_plan_bootstraps_the_chosen_member_and_rejoins_the_others() -> None:
     members = {"sw1": crashed(40), "sw2": crashed(57), "sw3": WAS_AT_30}
-    forced = overrule(members, {}, "sw1")
+    forced = force_member(members, {}, "sw1")
     changes = STEP.plan(forced, Outage(members))
     assert changes == [
         Change("sw1", Action.RECOVER, (f"{A}:40", "stopped", "17"), Word.LOSE),

@@ -13,7 +13,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine
-from swarmbook.images.pins import pin, pinned, recipe_of
+from swarmbook.images.pins import pin, pinned_tag, recipe_of
 from swarmbook.model.change import Action, Change
 from swarmbook.params import Params
 from swarmbook.providers.lab import provider
@@ -146,7 +146,7 @@ def test_the_lab_preloads_the_images_that_the_cluster_runs(
         assert provider.LabProvider(book)._image([Change("sw1", action)]) == image
         assert ["mount: bad option" in each.tail for each in book.transcript.since(0)] == [True] * fails
         suffix = "" if image == "node" and not fails else "-new"
-        assert pinned(cluster.folder, recipe) == recipe.tag + (f"-{runs}" if runs else suffix)
+        assert pinned_tag(cluster.folder, recipe) == recipe.tag + (f"-{runs}" if runs else suffix)
 
 
 @pytest.mark.parametrize(("built", "count", "image"), [(True, 3, "node"), (True, 7, "packed"), (False, 3, "packed")])

@@ -895,9 +895,9 @@ def test_the_confirmation_prompt_lists_the_orders_and_their_price(
         and "204.00" in plan_text(plan)
         and "per month" in plan_text(plan)
     )
-    assert len(plan.words()["ORDER"]) == 3
+    assert len(plan.changes_by_word()["ORDER"]) == 3
     with pytest.raises(ConfirmationMissing):
-        Session(params(), ["01"], "run").approved(cluster)
+        Session(params(), ["01"], "run").obtain_approval(cluster)
     output = capsys.readouterr().out
     assert all(each in output for each in ("charged", "sw1: REHEARSAL", "0.090", "0.270"))
     assert cloud.guests == {} and not cluster.folder.exists()

@@ -11,7 +11,7 @@ import pytest
 
 from swarmbook.model.health import MachineState
 from swarmbook.providers.lab.machines import Machine
-from swarmbook.providers.softlayer.simulator import Condition, instances
+from swarmbook.providers.softlayer.simulator import MachineStatus, instances
 from swarmbook.providers.softlayer.simulator.instances import LabInstances
 
 
@@ -68,7 +68,7 @@ def engine(monkeypatch: pytest.MonkeyPatch) -> Engine:
     return engine
 
 
-def poll_until(lab: LabInstances, id: int, flag: str) -> list[Condition]:
+def poll_until(lab: LabInstances, id: int, flag: str) -> list[MachineStatus]:
     """Poll the instance until its condition's ``flag`` is true, and return all observed conditions."""
     conditions = []
     deadline = time.monotonic() + 120
