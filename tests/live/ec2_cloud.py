@@ -1,6 +1,6 @@
-"""An EC2 account whose instances boot: moto's server answers the API, and lab machines are the guests.
+"""A simulated EC2 account. moto's server provides the API, and each instance boots as a lab machine.
 
-docs/cloud-simulator.md lists the guests' traits and their sources.
+docs/cloud-simulator.md describes how these machines imitate real instances.
 """
 
 import contextlib

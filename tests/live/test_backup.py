@@ -226,7 +226,7 @@ def test_an_unreachable_point_in_time_is_refused_without_changes(lab: Lab) -> No
     lab.book("restore", "--yes", "--to", "2100-01-01 00:00:00").refused(2, "swarmbook explain moment-behind-gap")
     lab.book("restore", "--yes", "--to", "1-1-1").refused(2, "swarmbook explain moment-outside")
     lab.book("restore", "--yes", "--to", good, "--snapshot", "0" * 8).expect(2, "both restore_snapshot")
-    lab.book("restore", "--yes", "--to", "yesterday").expect(2, "a time such as")
+    lab.book("restore", "--yes", "--to", "yesterday").expect(2, "ParameterError", "restore_to")
     assert checksums(lab) == before
     lab.book("backup").expect(0)
     lab.book("archive").expect(0)

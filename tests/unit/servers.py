@@ -23,7 +23,7 @@ def private_ca(folder):
 
 @contextlib.contextmanager
 def listening(command, option, folder, env=None):
-    """Run a server with a free address as the value of an option, and yield that address."""
+    """Run a server on a free port, and yield its address. ``option`` is the flag that sets the address."""
     with socket.create_server((LOOPBACK, 0)) as probe:
         port = probe.getsockname()[1]
     with server([*command, f"{option}={LOOPBACK}:{port}"], LOOPBACK, port, folder / f"{command[0]}.log", env):

@@ -222,8 +222,7 @@ class ArchiveRun:
             except InvalidStream as error:
                 raise unreadable_logs_error(node, str(error)) from None
 
-        # If the transaction before the first log is unknown, read the logs to find their first transaction. The
-        # segment's range must not start earlier than that transaction.
+        # The segment must not claim transactions that the logs lack. If their start is unknown, read them to find it.
         if not logs[0].before:
             contents = copy(lambda _: None)
             if contents.span is None or contents.span[0] > gap[1]:

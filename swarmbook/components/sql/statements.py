@@ -101,9 +101,9 @@ def _find_end(buffer: bytes, start: int, delimiter: bytes) -> int:
     """Return the position of the next delimiter outside quotes and comments, or -1."""
     # Nearly all of a dump is INSERT statements. Counting their quotes is much faster than tokenizing them.
     if delimiter == b";" and buffer.startswith(b"INSERT INTO `", start):
-        if buffer.find(b";", start) < 0:
+        if (semicolon := buffer.find(b";", start)) < 0:
             return -1
-        if end := _INSERT_END.search(buffer, start):
+        if end := _INSERT_END.search(buffer, semicolon):
             text = buffer[start : end.start()]
             if b"\\" in text:
                 text = re.sub(rb"\\.", b"", text)
@@ -139,7 +139,7 @@ def names_in(text: str) -> list[str]:
     return [name[1:-1].replace("``", "`") if name[0] in '`"' else name for name in found]
 
 
-def qualified(name: str, database: str) -> tuple[str, str]:
+def database_and_table(name: str, database: str) -> tuple[str, str]:
     """Return the database and the table for a match of ``TABLE``."""
     *_, database, table = database, *names_in(name)
     return database, table

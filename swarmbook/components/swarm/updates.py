@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping
 from swarmbook.docker.types import Service
 
 #: Seconds to wait for an update to start. The swarm clears the previous update's status when a new update is requested,
-#: and starts the new update shortly afterwards, or much later on a busy machine. An update that replaces no container
-#: never starts, such as a new placement constraint that the current node already meets.
+#: and starts the new update shortly afterwards, or much later on a busy machine. An update never starts if it replaces
+#: no container. An example is a new placement constraint that the current node already meets.
 _START_TIMEOUT_S = 30.0
 
 

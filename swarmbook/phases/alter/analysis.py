@@ -12,7 +12,7 @@ from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.components.sql.schema import Definition, SchemaObject, columns_of, in_creation_order, user_databases
 from swarmbook.components.sql.server import Server, SqlFailed, connect_through_pipe
-from swarmbook.components.sql.statements import TABLE, qualified, quote, unquoted_code
+from swarmbook.components.sql.statements import TABLE, database_and_table, quote, unquoted_code
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.safety import TableLayout, losses, obstacle_to_copy
 from swarmbook.phases.alter.script import (
@@ -144,7 +144,8 @@ def _analyze(server: Server, item: ScriptStatement, sizes: dict[SchemaObject, in
         algorithm = _run_with_fastest_algorithm(server, item)
         renamed = re.search(rf"\bRENAME\s+(?:TO\s+|AS\s+)?(?!(?:COLUMN|INDEX|KEY)\b)({TABLE})", item.clauses, re.I)
         new = _table_layout(
-            server, SchemaObject(*qualified(renamed[1], server.value("SELECT DATABASE()"))) if renamed else table
+            server,
+            SchemaObject(*database_and_table(renamed[1], server.value("SELECT DATABASE()"))) if renamed else table,
         )
         lost += losses(old, new, item.clauses)
         obstacles = {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import re
 import time
 
 from swarmbook.agent.paths import SOCKET
@@ -22,6 +23,8 @@ from swarmbook.ssh.commands import sh
 #: The account that the copy runs as. Unlike root, it obeys read_only, so the copy stops if the writer changes.
 #: Otherwise the copy could insert rows that the new writer has deleted.
 _USER = "swarmbook_alter"
+#: The lines that every SSH command prints on standard error before it starts: see :mod:`swarmbook.ssh.framing`.
+_LOGIN_MARKER = re.compile(r"swarmbook-[0-9a-f]+-(in|root)\n")
 _OPTIONS = (
     "--execute", "--no-version-check", "--recursion-method=none", "--charset=utf8mb4", "--progress=time,5",
     "--chunk-time=0.1", "--max-flow-ctl=10", "--no-check-alter", "--no-check-unique-key-change",
@@ -69,6 +72,8 @@ def change_through_copy(target: Target, table: SchemaObject, clauses: str) -> No
             channel.sendall(f"{secret.reveal()}\n".encode())
             output, progressed = channel.makefile("rb"), started
             while text := output.readline(2000).decode(errors="replace"):
+                if _LOGIN_MARKER.fullmatch(text):
+                    continue
                 lines.append(redact_row_values(text.partition(" [for Statement")[0].strip()))
                 show(lines[-1])
                 if not text.startswith("Pausing"):

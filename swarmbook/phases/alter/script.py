@@ -17,8 +17,8 @@ from swarmbook.components.sql.statements import (
     NAME,
     TABLE,
     Statement,
+    database_and_table,
     names_in,
-    qualified,
     rewrite_for_galera,
     split,
     substitute,
@@ -96,7 +96,7 @@ def table_change(statement: Statement, database: str) -> tuple[SchemaObject | No
         clauses = f"{'DROP' if found[1].upper() == 'DROP' else 'ADD'} {found[2]}{found[4]}"
     else:
         return None, ""
-    return SchemaObject(*qualified(found["table"], database)), substitute(
+    return SchemaObject(*database_and_table(found["table"], database)), substitute(
         rf",?\s*{_ALGORITHM_OR_LOCK_CLAUSE}", "", clauses
     ).strip(", \t\r\n")
 

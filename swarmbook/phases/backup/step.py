@@ -52,7 +52,7 @@ class RepositoryState:
     """The state of the repository, and the member to back up.
 
     Args:
-        opened: When this notebook was opened. A newer snapshot counts as this run's backup.
+        notebook_opened: When this notebook was opened. A newer snapshot counts as this run's backup.
         snapshots: All swarmbook backups in the repository, oldest first.
         source: The node whose member supplies the backup.
         container: That member's container.
@@ -63,7 +63,7 @@ class RepositoryState:
 
     repository: str
     exists: bool
-    opened: datetime
+    notebook_opened: datetime
     snapshots: tuple[Snapshot, ...] = ()
     segments: tuple[Segment, ...] = ()
     source: str = ""
@@ -87,7 +87,7 @@ class RepositoryState:
     def current_backup(self) -> Snapshot | None:
         """The backup taken since this notebook was opened, or the latest backup if this run takes none."""
         complete = (each for each in reversed(self.own_backups) if each.complete)
-        return next((each for each in complete if each.time >= self.opened or not self.takes_backup), None)
+        return next((each for each in complete if each.time >= self.notebook_opened or not self.takes_backup), None)
 
     def expired_entries(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
         """Return the backups and segments that expire by age."""
@@ -96,7 +96,10 @@ class RepositoryState:
         logs = timedelta(days=params.archive_days, hours=2 * params.backup_hours)
         segments = [each for each in self.segments if each.owner == self.owner]
         return expired_by_age(
-            self.own_backups, segments, self.opened - timedelta(days=params.backup_days), self.opened - logs
+            self.own_backups,
+            segments,
+            self.notebook_opened - timedelta(days=params.backup_days),
+            self.notebook_opened - logs,
         )
 
 

@@ -120,7 +120,11 @@ def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
             changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
         if installation.disk:
             changes.append(
-                Change(host, Action.UNDO_LAYOUT, (installation.disk, *installation.layers, *installation.user_objects))
+                Change(
+                    host,
+                    Action.UNDO_LAYOUT,
+                    (installation.disk, *installation.disk_contents, *installation.user_objects),
+                )
             )
         if installation.family:  # Remove the packages last, because the changes above need them.
             stay = "; ".join(f"{package} stays, {why}" for package, why in installation.retained_packages)

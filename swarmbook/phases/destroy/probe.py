@@ -53,7 +53,7 @@ class Installation:
     files: tuple[str, ...] = ()
     engine_before: OriginalEngineState | None = None
     disk: str = ""
-    layers: tuple[str, ...] = ()
+    disk_contents: tuple[str, ...] = ()
     user_objects: tuple[str, ...] = ()
     running: bool = False
     mounts: tuple[str, ...] = ()
@@ -143,7 +143,7 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         ours: dict[str, list[str]] = {"container": [], "volume": [], "image": []}
         theirs = ["swarm"] if foreign else []
 
-        def classify(kind: str, found: str, is_ours: bool) -> bool:
+        def add_by_owner(kind: str, found: str, is_ours: bool) -> bool:
             is_ours = is_ours and configured
             (ours[kind] if is_ours else theirs).append(name(found) if is_ours else f"{kind} {name(found)}")
             return is_ours
@@ -151,14 +151,14 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
         running = foreign and any(facts["up"])
         for line in filter(None, facts["containers"]):
             found, state, label, service = line.split(_LABEL_SEPARATOR, 3)
-            is_ours = classify("container", found, label == cluster or (our_swarm and bool(service)))
+            is_ours = add_by_owner("container", found, label == cluster or (our_swarm and bool(service)))
             running = running or (state == "running" and not is_ours)
         for line in filter(None, facts["volumes"]):
             found, label, stack = line.split(_LABEL_SEPARATOR, 2)
-            classify("volume", found, label == cluster or (our_swarm and stack in stacks))
+            add_by_owner("volume", found, label == cluster or (our_swarm and stack in stacks))
         for tag in filter(None, facts["images"]):
             # Earlier versions tagged their images with the prefix "swarmbook/".
-            classify("image", tag, tag.startswith((PREFIX, "swarmbook/")))
+            add_by_owner("image", tag, tag.startswith((PREFIX, "swarmbook/")))
         # A stopped engine's labels are not listed, so recognize the stacks' volumes by name.
         known = {f"{stack}{separator}data" for stack in stacks for separator in "-_"}
         theirs += [f"{name(kept)} in {MOUNT_POINT}" for kept in facts["kept"] if kept and kept not in known]

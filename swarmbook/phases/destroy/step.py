@@ -69,7 +69,7 @@ def _with_disk(book: Book, host: Host, installation: Installation) -> Installati
             disk.content[0] == layouts.PARTITION_TABLE or disk.ignores_partitions or disk.has_mount_dependency
         ):
             refuse_foreign_mount(host.name, disk)
-            return replace(installation, disk=disk.device, layers=tuple(disk.content))
+            return replace(installation, disk=disk.device, disk_contents=tuple(disk.content))
     return installation
 
 

@@ -24,8 +24,8 @@ from swarmbook.components.sql.statements import (
     TABLE,
     Statement,
     UnterminatedStatement,
+    database_and_table,
     names_in,
-    qualified,
     split,
     unquoted_code,
 )
@@ -142,7 +142,7 @@ def _classify_and_record(statement: Statement, database: str, contents: DumpCont
     if statement.match("SET (?!STATEMENT)"):
         return ""
     if change := statement.match(_CHANGES_TABLE):
-        tables = [qualified(name, database) for name in re.findall(TABLE, change["tables"])]
+        tables = [database_and_table(name, database) for name in re.findall(TABLE, change["tables"])]
         if any(each in SYSTEM_DATABASES for each, _ in tables):
             return "mysql"
         contents.changed.update(tables)

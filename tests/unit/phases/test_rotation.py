@@ -142,7 +142,7 @@ def test_a_rotated_credential_is_not_planned_again_in_the_same_run(open_cluster:
         ("gossip-key", {"without": ["sw9"]}, "sw9"),
     ],
 )
-def test_an_unrotatable_credential_is_refused_by_name_but_skipped_when_rotating_all(
+def test_an_unrotatable_credential_is_refused_if_requested_but_skipped_when_rotating_all(
     open_cluster: Callable[..., Book], name: str, params: dict[str, Any], why: str
 ) -> None:
     book = open_cluster(name, **params)
