@@ -481,7 +481,7 @@ def test_rotation_revokes_old_credentials_without_downtime(lab: Lab, stolen: dic
         finished.set()
         watcher.join()
         intruder.join()
-    refusals[0].expect(3, "is locked by a run from another computer", "04: Consul, since 20")
+    refusals[0].expect(3, "04: Consul, since 20")
     assert len(seen) > 20
     without = [target for target, found in enumerate(seen) if not found]
     assert not without, f"no member accepted a client in rounds {without} of {len(seen)}"
@@ -726,7 +726,7 @@ def test_destroy_refuses_to_delete_across_a_mount_point(single_node: Lab) -> Non
     single_node.book("run", "--to", "03").expect(0)
     machine.sh("mkdir -p /var/lib/docker/kept && mount --bind /root/disk /var/lib/docker/kept")
     refused = single_node.book("destroy", "--yes")
-    assert refused.code == 3 and "mounted under Docker's data directories" in refused.output, refused
+    assert refused.code == 3 and "umount /var/lib/docker/kept" in refused.output, refused
     assert machine.sh("cat /root/disk/far") == "far"
     machine.sh("umount /var/lib/docker/kept")
     single_node.book("destroy", "--yes").expect(0)

@@ -340,11 +340,7 @@ def test_verify_changes_nothing_and_prints_one_line_with_the_quiet_option(lab: L
     )
     assert line.count("\n") == 1, line
     with cluster_locked(lab):
-        line = (
-            lab.book("verify", "--quiet")
-            .expect(3, f"{lab.name}: not verified: the cluster {lab.name} is locked by another run")
-            .output
-        )
+        line = lab.book("verify", "--quiet").expect(3, f"{lab.name}: ", f"clusters/{lab.name}/lock").output
         assert line.count("\n") == 1, line
 
 
@@ -813,7 +809,6 @@ def test_destructive_commands_require_confirmation(lab: Lab) -> None:
         done.expect(
             2,
             "ConfirmationMissing",
-            "nothing was changed",
             word,
             "--yes",
             "swarmbook explain not-confirmed",

@@ -15,15 +15,17 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, ForeignData, WorldError
 from swarmbook.book.result import StepResult
 from swarmbook.components.host.esp import HAS_ESP
-from swarmbook.model.change import Action
+from swarmbook.model.change import Action, Change
 from swarmbook.phases import destroy
 from swarmbook.phases.post_provision import disks as storage
 from swarmbook.phases.post_provision import software
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.upload import receive_command
+from swarmbook.testing.errors import raises
 
 from . import uml
 
@@ -51,9 +53,9 @@ def changes_of(result: StepResult) -> list[str]:
     return [sentence(change) for change in result.changes]
 
 
-def remove_layout(machine: uml.Machine, home: Path) -> list[str]:
+def remove_layout(machine: uml.Machine, home: Path) -> list[Change]:
     book = uml.open_book("90", machine, home, {"undo_storage": True, "docker_disk": B, "confirm": "DESTROY"})
-    return [sentence(change) for change in destroy.destroy(book).changes if change.action is Action.UNDO_LAYOUT]
+    return [change for change in destroy.destroy(book).changes if change.action is Action.UNDO_LAYOUT]
 
 
 def mounted(machine: uml.Machine) -> tuple[str, str, set[str]]:
@@ -107,7 +109,7 @@ def test_automatic_disk_selection_picks_the_only_empty_disk(machine: uml.Machine
         words in str(caught.value)
         for words in (f"{B} (3.0 TiB, empty)", f"{C} (8 GiB, empty)", "/dev/ubda", "system disk", "docker_disk")
     )
-    with pytest.raises(WorldError, match="is its system disk"):
+    with raises(Code.UNEXPECTED, "sw1: /dev/ubda", "docker_disk"):
         lay_out(machine, tmp_path, disk="/dev/ubda", wipe_disks=["sw1"], confirm="DESTROY")
     machine.sh(f"mkfs.ext4 -q -L photos {C}")
     book = uml.open_book("02", machine, tmp_path, {})
@@ -145,9 +147,10 @@ def test_a_disk_layout_survives_a_reboot_and_can_be_removed(
         assert "Project" in machine.sh("xfs_quota -x -c state /var/lib/docker") and machine.sh(
             "xfs_info /var/lib/docker | grep -o ftype=1"
         )
-        with pytest.raises(ForeignData, match="already has a swarmbook layout"):
+        with raises(Code.FOREIGN_DATA, f"sw1: {B}", "lvm-btrfs", "storage_layout: auto"):
             lay_out(machine, tmp_path, "lvm-btrfs")
-    assert remove_layout(machine, tmp_path)[0].startswith(f"the disk layout and all data on {B}: GPT")
+    removal = remove_layout(machine, tmp_path)[0]
+    assert (removal.device, removal.layers[0]) == (B, "gpt:swarmbook-docker")
     if layout == "btrfs":
         assert remove_layout(machine, tmp_path) == [], "a second removal must change nothing"
     assert (

@@ -100,7 +100,7 @@ def test_members_keep_running_with_expired_certificates_and_status_reports_the_e
         cursor.execute("INSERT INTO kept VALUES (1)")
     assert containers(lab) == before
     assert states(lab) == {"Synced"}
-    lab.book("status").expect(0, "To renew the expired certificates: swarmbook run PARAMS")
+    lab.book("status").expect(0, "swarmbook run PARAMS")
     lab.book("verify").refused(1, "swarmbook run PARAMS")
 
 

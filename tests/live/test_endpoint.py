@@ -330,7 +330,8 @@ def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) ->
     assert not running.overlap, "the old writer must be fenced first"
     running.assert_no_commit_lost()
     assert writer(lab) == after
-    lab.book("switch-writer", after).expect(0, "is already the writer")
+    again = lab.book("switch-writer", after, "--json").expect(0).json
+    assert (again["before"], again["after"]) == (after, after)
 
 
 @pytest.mark.long

@@ -370,7 +370,7 @@ def test_a_run_killed_while_a_member_joins_resumes_without_a_second_bootstrap(la
     initial_marks = run_in_galera_volume(lab, "n1", marks)
     assert "bootstrap.used" in initial_marks.split() and "bootstrap" not in initial_marks.split()
     killed_run = lab.runs[-1]
-    lab.swarmbook("audit", str(killed_run)).expect(1, "the run is unfinished")
+    assert lab.swarmbook("audit", str(killed_run), "--json").expect(1).json["code"] == "record-unfinished"
     lab.swarmbook("run", "--resume", str(killed_run)).expect(
         0, "swarmbook env ", f"resuming {killed_run.name} (running)"
     )

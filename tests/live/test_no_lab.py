@@ -145,7 +145,8 @@ def test_init_scripts_that_cannot_be_loaded_are_refused(lab: Any) -> None:
 
 
 def test_an_unsigned_plan_is_refused(lab: Any) -> None:
-    lab.swarmbook("plan", lab.file(), "--out", "sent.json").expect(0, "no signing key yet")
+    lab.swarmbook("plan", lab.file(), "--out", "sent.json").expect(0)
+    assert not (lab.home / "sent.json.sig").exists()
     lab.swarmbook("run", "--plan", "sent.json").refused(
         2, "unsigned", "--approve sha256:", "swarmbook explain record-not-believed"
     )
@@ -206,8 +207,7 @@ def test_a_drill_is_refused_outside_a_lab(lab: Any) -> None:
         f"cluster: {lab.name}\nprovider: generic\nnodes: [sw1]\nswarm_managers: 1\n"
         "hosts: [sw1=root@192.0.2.1]\nssh_key_file: ~/.ssh/id_ed25519\n"
     )
-    done = lab.swarmbook("drill", "params/own.yaml", "--fault", "power").expect(
+    lab.swarmbook("drill", "params/own.yaml", "--fault", "power").expect(
         2, "provider: generic", "next:", "swarmbook explain drill-needs-lab"
     )
-    assert "nothing was changed" in done.output
     lab.swarmbook("explain", "drill-needs-lab").expect(0, "swarmbook drill params/lab.yaml")

@@ -46,7 +46,7 @@ def test_the_committed_parameter_file_matches_the_output_of_rehearse(lab: Lab) -
     ).read_text()
     lab.swarmbook("rehearse", "params/lab.yaml").refused(2, "provider: softlayer", "provider: lab")
     lab.swarmbook("rehearse", "params/softlayer.yaml", "--out", "params/lab.yaml").refused(3, "is not a rehearsal file")
-    lab.swarmbook("rehearse").expect(2, "nothing to rehearse")
+    lab.swarmbook("rehearse").expect(2, "UsageError", "swarmbook rehearse params/softlayer.yaml")
 
 
 def test_the_plan_shows_a_price_and_nothing_is_ordered_without_confirmation(lab: Lab) -> None:
@@ -67,7 +67,7 @@ def test_a_refused_request_shows_the_error_message_from_softlayer(lab: Lab) -> N
         "swarmbook explain provider-says-no",
     )
     assert not lab.leftovers()
-    lab.swarmbook("rehearse", "--behave").expect(0, "no faults are injected")
+    assert "quota" not in lab.swarmbook("rehearse", "--behave").expect(0).output
 
 
 @pytest.mark.long

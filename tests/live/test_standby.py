@@ -174,7 +174,7 @@ def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(t
     two.second.book("plan", "--check").expect(0)
     assert (
         f"{two.first.name}/galera"
-        in two.second.book("switch-writer", SECOND[0]).refused(3, "so it has no writer").output
+        in two.second.book("switch-writer", SECOND[0]).refused(3, "--take-over switch").output
     )
     assert "replica" in two.second.book("status").output
     before = replica(two)

@@ -264,7 +264,9 @@ def test_a_long_run_has_a_small_report(tmp_path: Path) -> None:
     path = write_report(folder)
     assert path.stat().st_size < 3_000_000
     page = path.read_text()
-    assert "3,000 checks, 1 failed" in page and "✘ FAILED" in page and "see the ledger" in page
+    assert "3,000 checks, 1 failed" in page and "✘ FAILED" in page
+    assert 0 < page.count("docker exec") < 1000 * 10
+    assert re.search(r"# 10 commands\b", page), "a step whose commands are omitted must state their number"
     Strict(page)
 
 

@@ -23,6 +23,7 @@ from swarmbook.cli import main
 from swarmbook.model.plan import read_plan
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import list_run_folders
+from swarmbook.render.changes import summary
 from swarmbook.state.pki import CertificateAuthority, KeyUsage
 
 ROOT = Path(__file__).parents[2]
@@ -160,7 +161,8 @@ def test_a_project_can_require_a_second_approver(keys):
         assert "approval-missing" in cli(line, 2)
     shown = cli("approve plan.json --signing-key anna --yes")
     assert all(text in shown for text in ("month = '1999-01'", "threshold = 10", "open('log'", "unknown effects: 2"))
-    assert "nothing to change" not in shown
+    empty_plan = replace(read_plan(Path("plan.json")), steps=(), reviews={})
+    assert summary(empty_plan) not in shown, "a plan with unknown effects must not look like an empty plan"
     for key in ("", "--signing-key stranger"):
         assert "approval-missing" in cli(f"run --plan plan.json {key}", 2)
     assert not Path("log").exists() and not Path("runs").exists()

@@ -176,10 +176,12 @@ def test_the_probe_reports_state_disk_and_packet_loss(
         return ExecResult(done.returncode, done.stdout + done.stderr)
 
     monkeypatch.setattr(challenge_lab, "machines_of", lambda _: SimpleNamespace(all=lambda: book.nodes, run=run))
-    assert by_name(Lab(book, started()).node_checks()) == {
+    checks = by_name(Lab(book, started()).node_checks())
+    seen, ok = checks.pop("packets of 1500 bytes")
+    assert not ok and "sw1 sw2 sw3" in seen
+    assert checks == {
         "Galera member": ("Synced, Primary, cluster size 2", False),
         "free disk space": ("47 MiB", False),
-        "packets of 1500 bytes": ("lost on the way to sw1 sw2 sw3", False),
     }
 
 

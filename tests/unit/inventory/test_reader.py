@@ -170,13 +170,13 @@ def test_the_written_parameter_file_is_valid(home: Path) -> None:
     (home / "inventory.ini").write_text(INI)
     out = home / "shop.yaml"
     code, output = cli("hosts", "--from", str(home / "inventory.ini"), "--only", "db", "--out", str(out))
-    assert code == 0 and "still to do" not in output
+    assert code == 0 and str(out) in output.splitlines()[-1], "no mistake may be listed after the file name"
     params = load_params(out)
     assert (params.cluster, params.hosts, params.ssh_jump) == ("shop", EXPECTED["hosts"], EXPECTED["ssh_jump"])
     assert cli("hosts", "--from", str(home / "inventory.ini"), "--out", str(out))[0] != 0
     (home / "t.csv").write_text("name,address\nsw1,10.0.0.1\n")
-    code, output = cli("hosts", "--from", str(home / "t.csv"))
-    assert code == 0 and "still to do: ssh_key_file" in output
+    done = CliRunner().invoke(main, ["hosts", "--from", str(home / "t.csv")])
+    assert done.exit_code == 0 and "ssh_key_file" in done.stderr
 
 
 def test_the_ansible_export_uses_the_same_ssh_settings_as_swarmbook(cluster: Cluster, home: Path) -> None:

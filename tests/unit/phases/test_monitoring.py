@@ -150,11 +150,9 @@ def test_services_that_are_not_running_are_listed() -> None:
 
     whole = NodeServices("n1", frozenset({"node-exporter", "mysqld-exporter", "prometheus"}), True)
     assert services_not_running(seen(n1=whole, n2=NodeServices("n2", frozenset({"node-exporter"})))) == []
-    assert services_not_running(seen(n1=NodeServices())) == [
-        "n1: no node-exporter",
-        "Prometheus is not ready",
-        "no mysqld-exporter",
-    ]
+    node, prometheus, mysqld = services_not_running(seen(n1=NodeServices()))
+    assert "n1" in node and "node-exporter" in node
+    assert "Prometheus" in prometheus and "mysqld-exporter" in mysqld
 
 
 def test_enabling_monitoring_adds_notebook_24_to_a_run() -> None:

@@ -15,6 +15,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.params import Params
 from swarmbook.phases.planner import steps_of
 from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import ChangeRefused
 from swarmbook.state.cluster import Cluster
 from tests.unit.steps import make_step
 
@@ -60,6 +61,6 @@ def test_observe_cannot_run_commands_or_upload_files(cluster: Cluster) -> None:
 
     for acts in (runs, puts):
         book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
-        with pytest.raises(AssertionError, match="read-only while a step observes"):
+        with pytest.raises(ChangeRefused, match="sw1"):
             make_step("acting", observe=acts, plan=lambda wanted, seen: [])(book)
         book.close()

@@ -139,7 +139,13 @@ def test_genuine_runs_are_accepted(runs: Path, started: list[dict[str, Any]]) ->
     for name in (FIRST, SECOND, THIRD):
         status, output = cli("audit", runs / name)
         assert status == 0 and "swarmbook@lab" in output, output
-    assert f"{SECOND}, unchanged" in output and f"{envelope.FILE} matches the manifest" in output
+    report = json.loads(cli("audit", runs / THIRD, "--json")[1])
+    assert (report["ok"], report["code"], report["notes"]) == (True, "", [])
+    assert SECOND in report["before"] and envelope.FILE in report["envelope"]
+    assert report["before"] in output and report["envelope"] in output
+    (runs / SECOND).rename(runs.parent / SECOND)
+    assert_refused(Code.RUN_BEFORE_MISSING, SECOND, of=runs / THIRD)  # so the previous run was really checked
+    (runs.parent / SECOND).rename(runs / SECOND)
     status, output = cli("audit", runs)
     assert status == 0 and "3 runs" in output, output
     assert json.loads(cli("audit", runs, "--json")[1])["ok"] is True

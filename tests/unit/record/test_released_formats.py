@@ -23,6 +23,7 @@ from swarmbook.model.ledger import Ledger
 from swarmbook.model.record import Approved, HeldPlan
 from swarmbook.record import manifest
 from swarmbook.record.audit import audit
+from swarmbook.record.chain import previous_link
 from swarmbook.record.diff import ChangeKind, compare, compare_folders
 from swarmbook.record.reader import read_record, read_unbroken
 from swarmbook.record.report import report_html
@@ -60,7 +61,8 @@ def test_a_saved_run_passes_the_audit(run: Path, home: Path) -> None:
         {1: 7, 2: 8}[number],
     )
     assert report.signature.startswith(f"by swarmbook@lab, {SIGNERS[number]}, as ")
-    assert report.before == {1: "", 2: "none: the first run of its cluster"}[number], "format 1 does not record it"
+    assert previous_link(ledgers.read_chain((run / "ledger.jsonl").read_bytes())) is None
+    assert bool(report.before) is (number > 1), "format 1 does not record the previous run"
     assert bool(report.envelope) is (number > 1)
 
 

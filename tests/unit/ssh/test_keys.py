@@ -14,10 +14,10 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable
 from swarmbook.book.book import Book
+from swarmbook.model.change import Action, Change
 from swarmbook.model.node import Endpoint
 from swarmbook.params import Params
 from swarmbook.phases.provision import step as provision
-from swarmbook.render.changes import sentence
 from swarmbook.ssh import keys
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -66,13 +66,10 @@ def test_the_key_step_imports_the_configured_key_once(tmp_path: Path, home: Path
         Cluster("lab", home),
     )
 
-    def step(path: Path | str) -> list[str]:
-        return [
-            sentence(change)
-            for change in provision.key(Book("01", Params(ssh_key_file=str(path)), cluster=cluster)).changes
-        ]
+    def step(path: Path | str) -> list[Change]:
+        return list(provision.key(Book("01", Params(ssh_key_file=str(path)), cluster=cluster)).changes)
 
-    assert step(mine) == [f"SSH key read from {mine}"]
+    assert step(mine) == [Change("here", Action.TAKE_KEY, (str(mine),))]
     assert keys.same_key(cluster.key_file.with_suffix(".pub").read_text(), mine.with_suffix(".pub").read_text())
     assert step(mine) == step("") == []
     with raises(Code.FOREIGN_DATA, "id_ed25519", "ssh_key_file") as caught:

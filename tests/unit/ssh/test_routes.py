@@ -14,6 +14,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
+from swarmbook.model.change import Action, Change
 from swarmbook.model.node import Identity, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
@@ -251,7 +252,7 @@ def test_the_ssh_key_step_shows_which_key_is_used_to_log_in(
     book = provider(
         ssh_agent="SSH_AUTH_SOCK", ssh_key_file=str(tmp_path / "plain"), hosts=["n1=a.example", "n2=b.example"]
     )._book
-    assert [sentence(change) for change in provision.key(book).changes] == [f"SSH key read from {tmp_path / 'plain'}"]
+    assert list(provision.key(book).changes) == [Change("here", Action.TAKE_KEY, (str(tmp_path / "plain"),))]
 
 
 def test_a_missing_agent_or_key_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

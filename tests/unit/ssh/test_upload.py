@@ -38,6 +38,8 @@ def test_no_file_is_replaced_if_one_is_truncated(tmp_path: Path) -> None:
     files = {f"{tmp_path}/first": (b"new", 0o644), f"{tmp_path}/second": (b"longer than what arrives", 0o644)}
     with pytest.raises(subprocess.CalledProcessError) as failure:
         put_all(Shell(most=10), files)  # type: ignore[arg-type]
-    assert b"truncated in transit" in failure.value.stderr
+    assert failure.value.returncode == 1 and failure.value.stderr
+    assert (tmp_path / "first.new").read_text() == "new", "the first file must have arrived before the failure"
+    assert not (tmp_path / "second.new").exists(), "the truncated file must be removed"
     assert (tmp_path / "first").read_text() == "as it was"
     assert not (tmp_path / "second").exists()

@@ -141,11 +141,17 @@ def test_each_notebook_mistake_is_reported(linter: Any, tmp_path: Path, edit: Ed
 
 
 def test_a_file_that_is_not_a_known_notebook_is_reported(linter: Any, tmp_path: Path) -> None:
-    for text in ("", "[]", "{}", '{"cells": [1]}', '{"cells": [{"cell_type": "code"}]}'):
+    for text, cause in (
+        ("", "JSONDecodeError"),
+        ("[]", "TypeError"),
+        ("{}", "KeyError"),
+        ('{"cells": [1]}', "TypeError"),
+        ('{"cells": [{"cell_type": "code"}]}', "KeyError"),
+    ):
         path = tmp_path / "06_create_overlay.ipynb"
         path.write_text(text)
         (finding,) = linter.lint(path)
-        assert "not a notebook" in str(finding)
+        assert (finding.path, finding.cell) == (path, None) and cause in str(finding)
     (finding,) = linter.lint(write(tmp_path, valid_notebook(linter), "06_overlay.ipynb"))
     assert "phase" in str(finding)
 

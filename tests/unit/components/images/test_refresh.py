@@ -150,7 +150,9 @@ def test_the_images_command_lists_local_and_pinned_images(
     rows = {row["image"]: row for row in json.loads(result.output)}
     assert rows[consul]["of cluster lab"] == "yes" and rows[consul]["size"] == "157 MiB"
     assert rows["swarmbook/node:1-2"]["of cluster lab"] == ""
-    assert rows[galera]["built (UTC)"] == "not on this computer"
+    missing = rows[galera]
+    assert (missing["of cluster lab"], missing["size"], missing["base"]) == ("yes", "", "")
+    assert missing["built (UTC)"][:1].isalpha(), "a missing image has a note instead of a date"
 
 
 def test_new_images_are_built_for_the_nodes_architecture(book, built, monkeypatch):
