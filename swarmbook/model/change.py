@@ -343,7 +343,7 @@ class Change:
         return " ".join(self.things)
 
     def is_part_of(self, other: Change) -> bool:
-        """Tell whether ``other`` has the same action and host as this change, and includes all of its ``things``."""
+        """Tell whether ``other`` has the same action, host and confirmation, and all of these ``things``."""
         same = (self.host, self.action, self.word) == (other.host, other.action, other.word)
         return same and set(self.things) <= set(other.things)
 

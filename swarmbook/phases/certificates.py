@@ -21,7 +21,6 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
     """Check that the CAs and the certificates in use have enough days left.
 
     Args:
-        book: The open book.
         purposes: The CAs to check.
         in_use: The owners whose certificates are checked. Certificates of removed nodes and databases are ignored.
     """

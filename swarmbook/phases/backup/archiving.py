@@ -46,7 +46,6 @@ def archived(book: Book, patience_s: float) -> list[Check]:
     """Archive the transactions committed since the last run, and fill earlier gaps from any member that has the logs.
 
     Args:
-        book: The open book.
         patience_s: Seconds to wait while the repository is locked.
 
     Returns:
