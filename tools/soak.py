@@ -141,7 +141,8 @@ def main(arguments: Sequence[str]) -> int:
         lab = stack.enter_context(new_lab(3))
         lab.command("run", "--to", "01")  # starts Docker if necessary
         outside = stack.enter_context(production.outside_servers(docker.from_env(), folder))
-        values = yaml.safe_load(lab.params.read_text("utf-8")) | production.parameters(outside)
+        # The file's values win, because the machines already have its disk size.
+        values = production.parameters(outside) | yaml.safe_load(lab.params.read_text("utf-8"))
         values |= {"watch_alert_for": _ALERT_DELAY_S, "backup_hours": 1, "endpoint_reader_port": 3308}
         lab.params.write_text(yaml.safe_dump(values), "utf-8")
         lab.run()
