@@ -14,10 +14,11 @@ from swarmbook.ssh.hosts import Host
 #: The largest max_allowed_packet that MariaDB allows, in bytes.
 _MAX_PACKET = 1 << 30
 #: The dump uses no table locks and no large transactions, because Galera cannot replicate table locks and limits the
-#: size of a transaction.
+#: size of a transaction. It has no needless DROP or ALTER statements, because each of them pauses all commits.
 _DUMP_OPTIONS = (
     "--single-transaction", "--skip-add-locks", "--skip-no-autocommit", "--skip-triggers", "--hex-blob",
     "--dump-history", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4",
+    "--skip-add-drop-table", "--skip-disable-keys",
 )  # fmt: skip
 _QUOTED_TABLE_NAME = QUOTED_IDENTIFIER.format("t.name")
 #: An SQL condition that selects the table named in @table, or all tables if that variable is empty.
