@@ -7,7 +7,13 @@ from collections.abc import Callable
 import pymysql
 import pytest
 
+from swarmbook.base.codes import Code
+from swarmbook.book.book import Book
+from swarmbook.components.galera import digests
+from swarmbook.components.galera.comparison import compare_contents
+from swarmbook.params import load_params
 from swarmbook.record.reader import read_record
+from swarmbook.state.cluster import Cluster
 
 from .conftest import Lab, until
 from .writer import SQL, Writer, ask
@@ -73,6 +79,24 @@ def test_verify_names_the_member_and_the_object_that_differ(lab: Lab) -> None:
         only_on(lab, "d3", "UPDATE compared SET n = 1")
     done.refused(1, "swarmbook explain members-differ", "table app.compared differs")
     assert failed(lab) == {("d2", "schema"), ("d3", "table contents")}
+
+
+def test_tables_that_are_read_in_batches_are_all_compared(lab: Lab, monkeypatch) -> None:
+    lab.ensure_built()
+    monkeypatch.setattr(digests, "_TABLES_PER_SNAPSHOT", 3)
+    tables = {f"batched{number}" for number in range(6)}
+    for table in tables:
+        ask(lab, "d1", f"CREATE TABLE {table} (id INT PRIMARY KEY)")
+    only_on(lab, "d2", "INSERT INTO batched0 VALUES (1)")
+    try:
+        with Book("", load_params(lab.home / lab.file()), cluster=Cluster(lab.name, lab.home)) as book:
+            readings, checks = digests.read_contents(book, ()), compare_contents(book)
+    finally:
+        only_on(lab, "d2", "DELETE FROM batched0")
+    for reading in readings.values():
+        assert {f"table app.{table}" for table in tables} <= set(reading.digests)
+        assert reading.ddl_count_before == reading.ddl_count_after is not None
+    assert [(check.host, check.code) for check in checks if not check.ok] == [("d2", Code.MEMBERS_DIFFER)]
 
 
 def failed(lab: Lab) -> set[tuple[str, str]]:

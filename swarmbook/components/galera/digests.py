@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import secrets
+import time
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
@@ -26,6 +27,8 @@ _BARRIER_TIMEOUT_S = 60
 #: The maximum number of tables that a retry selects by name. More names would not fit on a command line, so the retry
 #: then reads all tables.
 _MAX_SELECTED_TABLES = 200
+#: With binary logs on, a transaction keeps every table's metadata lock, and each further lock is slower to take.
+_TABLES_PER_SNAPSHOT = 1000
 
 # Runs the client in a member's container. The client has its own timeout there, because it would keep running after
 # `docker exec` is killed.
@@ -136,15 +139,20 @@ BEGIN NOT ATOMIC
 END//
 {_FINAL_DDL_COUNT}"""  # noqa: S608 - constants
 
+_CHECKSUMMED_TABLES = (
+    "information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND "
+    + _IS_USER_SCHEMA.format("TABLE_SCHEMA")
+)
+
 # Generates the SQL that computes each table's digest. The initial DDL count includes one extra statement, the barrier's
 # DROP TABLE. For each table, the generated SQL prints an empty digest and then the real digest. If a schema change
-# makes the query fail or rolls the transaction back, only the empty digest remains. Rolling back to the savepoint
-# releases the table's metadata lock.
+# makes the query fail or rolls the transaction back, only the empty digest remains. Without binary logs, rolling
+# back to the savepoint releases the table's metadata lock.
 _GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
 {_SYNC_WAIT}BEGIN NOT ATOMIC
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
-            FROM information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND {_IS_USER_SCHEMA.format("TABLE_SCHEMA")}
-            HAVING @selected = '' OR FIND_IN_SET(object, @selected)) DO
+            FROM {_CHECKSUMMED_TABLES}
+            HAVING IF(@selected = '', CRC32(object) % @batches = @batch, FIND_IN_SET(object, @selected))) DO
     SET @start = CONCAT('SELECT JSON_ARRAY(''digest'', _utf8mb4 0x', t.object, ', ');
     {ROWS_DIGEST};
     SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {_QUOTED_TABLE},
@@ -214,6 +222,11 @@ class MemberDigests:
     position: int | None = None
     error: str = ""
 
+    def extended(self, later: MemberDigests) -> MemberDigests:
+        """Combine this reading with that of the next batch, whose barrier adds one DDL statement."""
+        before = None if self.ddl_count_before is None else self.ddl_count_before + 1
+        return replace(later, digests={**self.digests, **later.digests}, ddl_count_before=before)
+
 
 def parse_digests(output: Output, node: str) -> MemberDigests:
     """Parse a member's output, which has one JSON array per line. Raise Refused if it has another format."""
@@ -256,13 +269,34 @@ def read_schemas(book: Book) -> dict[str, MemberDigests]:
 
 
 def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDigests]:
-    """Read a digest of the rows of every InnoDB table on every member, from snapshots at the same position.
+    """Read a digest of the rows of every InnoDB table on every member, in batches.
 
+    The members read each batch from snapshots at the same position.
     ``objects`` limits the reading to these tables, named as in a previous reading. If it is empty, all are read.
     """
+    selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MAX_SELECTED_TABLES else ""
+    batches = 1 if selected else _count_batches(book)
+    deadline = time.monotonic() + book.params.verify_timeout
+    readings: dict[str, MemberDigests] = {}
+    for batch in range(batches):
+        selection = f"SET @selected = '{selected}', @batches = {batches}, @batch = {batch}"
+        latest = _read_snapshot(book, selection, max(deadline - time.monotonic(), 1))
+        readings = {node: readings[node].extended(each) if readings else each for node, each in latest.items()}
+        if any(each.error for each in latest.values()) or len({each.position for each in latest.values()}) > 1:
+            break
+    return readings
+
+
+def _count_batches(book: Book) -> int:
+    query = f"SELECT CEIL(COUNT(*) / {_TABLES_PER_SNAPSHOT}) FROM {_CHECKSUMMED_TABLES}//"  # noqa: S608 - constants
+    ((node, output),) = _run_on_all(book, query, book.params.members()[:1]).items()
+    with understood(node):
+        return max(number(output.stdout.strip()), 1) if output.ok else 1
+
+
+def _read_snapshot(book: Book, selection: str, timeout_s: float) -> dict[str, MemberDigests]:
     params, nodes = book.params, book.params.members()
     barrier, seconds = f"barrier_{secrets.token_hex(8)}", round(scaled(_BARRIER_TIMEOUT_S, params.wait_timeout))
-    selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MAX_SELECTED_TABLES else ""
 
     def wait(condition: str, limit_s: int) -> str:
         return _WAIT_UNTIL_SQL.format(condition=condition.format(barrier=barrier), seconds=limit_s)
@@ -270,7 +304,7 @@ def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDiges
     # The timeouts are staggered, so that each session waits longer than the session that it depends on.
     contents = sh(
         _CONTENTS_SCRIPT,
-        checksums=f"SET @selected = '{selected}'//\n{_GENERATE_CHECKSUMS_SQL}",
+        checksums=f"{selection}//\n{_GENERATE_CHECKSUMS_SQL}",
         hold=_HOLD_BARRIER_LOCK_SQL.format(
             barrier=barrier, wait=wait("IS_USED_LOCK('{barrier}') IS NOT NULL", seconds), seconds=3 * seconds
         ),
@@ -283,7 +317,7 @@ def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDiges
             _run_on_all(book, wait(_BARRIER_LOCK_IS_HELD, seconds), nodes)
             _run_on_all(book, _BARRIER_STATEMENT.format(barrier=barrier), nodes[:1])
             return MemberDigests()
-        reading = parse_digests(_run(book, node, contents, params.verify_timeout), node)
+        reading = parse_digests(_run(book, node, contents, timeout_s), node)
         return (
             reading
             if reading.error or reading.position is not None
