@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from importlib import import_module
 from pathlib import Path
@@ -28,7 +28,10 @@ import docker
 import yaml
 
 from swarmbook.book.book import Book
+from swarmbook.components.health_gate import wait_until_healthy
+from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
 from swarmbook.components.workload.run import drop_tables, run_workload, verify_journals
+from swarmbook.model.health import SwarmState
 from swarmbook.params import load_params
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
@@ -43,6 +46,8 @@ _DETECTION_S = 20
 #: Seconds of load between two faults.
 _FAULT_INTERVAL_S = 90
 _MAX_GROWTH = 0.1
+_FULL_DISK_FAULTS = ("disk", "disk-reader")
+_WAIT_FOR_SWARM_SCRIPT = sh("until docker node ls >/dev/null 2>&1; do sleep 1; done")
 #: Prints the resident memory in KiB and the open files of each of swarmbook's own long-running processes.
 _RESOURCE_USAGE_SCRIPT = sh(
     "for pid in $(pgrep -f '[g]alera-(entrypoint|agent|announcer)|[b]ackup[.]scheduler'); do "
@@ -91,6 +96,15 @@ def _resource_usage(book: Book) -> tuple[int, int]:
     return sum(int(row[0]) for row in rows), sum(int(row[1]) for row in rows)
 
 
+def _restart_stopped_managers(book: Book) -> None:
+    """Restart Docker where a full disk has stopped the swarm manager, as the manual tells an operator to do."""
+    for node in book.params.nodes:
+        if book.fleet[node].ask(LOCAL_SWARM_STATE).state is SwarmState.ERROR:
+            print(f"restarting Docker on {node}", flush=True)
+            book.fleet[node].run(sh("systemctl restart docker && @!{wait}", wait=_WAIT_FOR_SWARM_SCRIPT))
+    wait_until_healthy(book, "the lab")
+
+
 def _pages(requests: Iterable[tuple[str, Mapping[str, Any]]], since: float) -> list[tuple[str, float]]:
     alerts = (alert for _, body in requests for alert in body["alerts"] if alert["labels"]["severity"] == "page")
     starts = ((alert, datetime.fromisoformat(f"{alert['startsAt'][:19]}+00:00").timestamp()) for alert in alerts)
@@ -114,6 +128,9 @@ def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Itera
             if (start := time.time()) > started + 60 * minutes:
                 break
             result = run_drill(book, rng.choice(single_faults), rng.getrandbits(16), lambda _: None).result
+            if result.unhealed and result.fault in _FULL_DISK_FAULTS:
+                _restart_stopped_managers(book)
+                result = replace(result, unhealed="")
         outages.append(Outage(result.fault, start, time.time(), result.whole_s or 0))
         print(f"{_clock(start)} to {_clock(time.time())}: {result}", flush=True)
         failed = (f"{check.name}: {check.seen}" for check in result_checks(result) if not check.ok)
