@@ -7,7 +7,6 @@ from dataclasses import dataclass
 
 from swarmbook.base.secrets import mask
 from swarmbook.components.galera.digests import QUOTED_IDENTIFIER, ROWS_DIGEST, SESSION_SETTINGS
-from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 
@@ -20,6 +19,7 @@ _DUMP_OPTIONS = (
     "--dump-history", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4",
     "--skip-add-drop-table", "--skip-disable-keys",
 )  # fmt: skip
+_END_MARKER = "end of the dump"
 _QUOTED_TABLE_NAME = QUOTED_IDENTIFIER.format("t.name")
 #: An SQL condition that selects the table named in @table, or all tables if that variable is empty.
 _TABLE_FILTER = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
@@ -97,29 +97,36 @@ def copy_tables(source: Database, target: Database, table: str) -> str:
     """
     source.query_in_database(_DROP_EXTERNAL_KEYS, table)
     expected = set(source.query_in_database(_TABLE_DIGESTS_SQL, table))
-    if (result := _transfer(source, target, table, "--no-data")).ok:
-        source.query_in_database(_FLOATS_TO_DOUBLES, table)
-        result = _transfer(source, target, table, "--no-create-info", "--complete-insert")
-    if not result.ok:
-        return mask(result.stderr[-2000:]) or f"exit code {result.exit}"
+    if problem := _transfer(source, target, table, "--no-data"):
+        return problem
+    source.query_in_database(_FLOATS_TO_DOUBLES, table)
+    if problem := _transfer(source, target, table, "--no-create-info", "--complete-insert"):
+        return problem
     different = sorted(
         {row.rpartition("\t")[0] for row in expected ^ set(target.query_in_database(_TABLE_DIGESTS_SQL, ""))}
     )
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
 
 
-def _transfer(source: Database, target: Database, table: str, *options: str) -> Output:
+def _transfer(source: Database, target: Database, table: str, *options: str) -> str:
+    """Pipe a dump into the target. Return why that failed, or an empty string."""
     # A session copies the global max_allowed_packet when it connects. So raise the global value, reconnect, and then
     # set the global value back.
     (limit,) = target.query("SELECT @@GLOBAL.max_allowed_packet//")
     reconnect = (
         f"SET GLOBAL max_allowed_packet = {_MAX_PACKET};\nconnect;\nSET GLOBAL max_allowed_packet = {int(limit)};"
     )
+    # Docker forgets an exit code after five minutes, and the load may finish much later than the dump. A successful
+    # dump therefore ends with a statement that prints a marker.
+    words = ["mariadb-dump", *source.login, *_DUMP_OPTIONS, *options, "--", source.name, *([table] if table else [])]
+    dump = sh("@{words} && echo @{statement}", words=words, statement=f"SELECT '{_END_MARKER}';")
     pipeline = sh(
-        "{ echo @{reconnect}; @!{dump} < /dev/null; } | @!{load}",
+        "{ echo @{reconnect}; docker exec @{container} sh -c @{dump}; } | @!{load}",
         reconnect=reconnect,
-        dump=source.command("mariadb-dump", *_DUMP_OPTIONS, *options, "--", source.name, *([table] if table else [])),
+        container=source.container,
+        dump=dump,
         load=target.command("mariadb", f"--max-allowed-packet={_MAX_PACKET}", target.name),
     )
-    script = sh("bash -o pipefail -c @{pipeline}", pipeline=pipeline)
-    return source.host.run(script, check=False, timeout_s=source.timeout_s)
+    result = source.host.run(pipeline, check=False, timeout_s=source.timeout_s)
+    complete = result.ok and _END_MARKER in result.stdout
+    return "" if complete else mask(result.stderr[-2000:]) or f"the dump is incomplete; exit code {result.exit}"
