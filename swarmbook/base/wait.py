@@ -18,6 +18,8 @@ _INITIAL_PERIOD_S = 20.0
 #: The longest pause between polls during the initial period, in seconds.
 _INITIAL_MAX_PAUSE_S = 0.2
 _PROGRESS_INTERVAL_S = 10.0
+#: Seconds for which the last progress stays on display. A slow state transfer advances only in steps of 10 MB.
+_SHOW_PROGRESS_S = 60.0
 
 T = TypeVar("T")
 
@@ -93,8 +95,11 @@ def wait_for(
                 return state
             now = clock()
             if progress and now >= min(measured_at + _PROGRESS_INTERVAL_S, deadline):
-                advance, measured_at = progress(), clock()
-                deadline = measured_at + timeout_s if advance else deadline
+                latest, measured_at = progress(), clock()
+                if latest:
+                    advance, deadline = latest, measured_at + timeout_s
+                elif measured_at > deadline - timeout_s + _SHOW_PROGRESS_S:
+                    advance = ""
             left = deadline - now
             if left <= 0:
                 raise WaitTimeout(

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmbook.base import activity
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
@@ -103,3 +104,16 @@ def test_progress_restarts_the_timeout(timeout_s, advances_until, ends_at):
     with pytest.raises(WaitTimeout):
         wait_for("x", after(clock, 999), progress=lambda: "more" * (clock.now < advances_until), **timing)
     assert clock.now == ends_at
+
+
+def test_the_last_progress_stays_on_display_for_a_minute():
+    clock, shown = Clock(), {}
+
+    def probe():
+        shown[clock.now] = activity.now()[-1][1]
+        return clock.now >= 100, "starting"
+
+    timing = {"clock": lambda: clock.now, "sleep": clock.sleep, "first_s": 1, "timeout_s": 300}
+    wait_for("x", probe, progress=lambda: "7 MB" * (clock.now < 15), **timing)
+    assert {text for at, text in shown.items() if 15 < at < 70} == {"7 MB"}
+    assert "starting" in shown[max(shown)]

@@ -1,6 +1,6 @@
 case: the packages that swarmbook added are removed last; kept packages are listed with the reason
 observed:
-  sw1: {disk: /dev/sdb, layers: [btrfs:docker], family: debian, packages: [containerd, docker.io], repository_files: [/etc/apt/sources.list.d/docker.sources]}
+  sw1: {disk: /dev/sdb, disk_contents: [btrfs:docker], family: debian, packages: [containerd, docker.io], repository_files: [/etc/apt/sources.list.d/docker.sources]}
   sw2: {family: debian, packages: [docker.io], retained_packages: [[lvm2, for /dev/sdb], [nftables, needed by web]]}
   sw3: {family: rhel}
 changes:
