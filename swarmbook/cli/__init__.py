@@ -21,7 +21,7 @@ from swarmbook.base.process import handle_signals
 from swarmbook.base.terminal import say
 from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model.rundir import home
-from swarmbook.runner.forks import prestart_server
+from swarmbook.runner.forks import close_unclaimed_server, prestart_server
 
 __all__ = ["main"]
 
@@ -145,6 +145,7 @@ class _MainGroup(click.Group):
         finally:
             with contextlib.suppress(OSError):  # the working directory may have been deleted
                 ignore_keys(home())
+            close_unclaimed_server()
             use_file("")
             use_provider("")
 

@@ -198,6 +198,12 @@ def prestart_server(*, preload: bool = True) -> None:
         atexit.register(_prestarted_server.close)
 
 
+def close_unclaimed_server() -> None:
+    """Stop a server that was started early but never used, so that no later run inherits its environment."""
+    if has_prestarted_server():
+        fork_server({}).close()
+
+
 def has_prestarted_server() -> bool:
     """Tell whether a server was started early and has not been claimed yet."""
     return _prestarted_server is not None

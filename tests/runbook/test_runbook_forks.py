@@ -11,8 +11,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from click.testing import CliRunner
 
 from swarmbook.base.codes import Code
+from swarmbook.cli import main
 from swarmbook.runner import forks
 from swarmbook.runner.kernels import DEFAULT_KERNEL, KernelPool
 from swarmbook.testing.errors import raises
@@ -88,6 +90,12 @@ def test_the_fork_server_preloads_the_first_phase_for_the_first_kernel(book: Any
         kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
         assert_imported = "import sys; assert {'swarmbook.phases.provision', 'fabric'} <= set(sys.modules)"
         assert pool.run(kernel.kc.execute(assert_imported, reply=True, timeout=60))["content"]["status"] == "ok"
+
+
+def test_a_later_run_in_the_same_process_does_not_inherit_an_unused_server(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert CliRunner().invoke(main, ["run", "no-such.yaml"]).exit_code == 2
+    assert not forks.has_prestarted_server()
 
 
 def test_a_command_that_runs_no_notebook_leaves_no_fork_server(tmp_path: Path) -> None:
