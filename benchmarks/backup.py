@@ -18,6 +18,8 @@ import statistics
 import subprocess
 import time
 
+import yaml
+
 from benchmarks.outage import member_script, open_lab
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import docker_ps_command, service_name
@@ -97,10 +99,11 @@ def measure_round(lab: Lab) -> dict[str, tuple[float, float, float]]:
     """Return the seconds by hand, of swarmbook's step and of its command, for a backup and a restore."""
     backup_s, restore_s = _time_by_hand(lab)
     # Use a new repository, as by hand, so that restic cannot skip the data of an earlier round.
-    repository = ("-p", f"backup_repository={lab.home / secrets.token_hex(4)}")
-    command_s = lab.command("backup", *repository)
+    repository = {"backup_repository": str(lab.home / secrets.token_hex(4))}
+    lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | repository), "utf-8")
+    command_s = lab.command("backup")
     backup = backup_s, _step_seconds(lab, "Take one"), command_s
-    command_s = lab.command("restore", "--yes", *repository)
+    command_s = lab.command("restore", "--yes")
     return {"backup": backup, "restore": (restore_s, _step_seconds(lab, "Fetch, prepare, put in place"), command_s)}
 
 
