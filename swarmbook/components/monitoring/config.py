@@ -62,6 +62,7 @@ def rules_yaml(params: Params) -> str:
     page_days = min(45, params.certificate_renew_days // 4)
     values: dict[str, object] = {
         "for": f"{params.watch_alert_for}s",
+        "recent": f"{2500 * params.watch_interval}ms",
         "members": len(params.members()),
         "managers": len(params.managers()),
         "days": max(expiry_alert_days(params), 2 * page_days),

@@ -1,5 +1,6 @@
 # The alert rules. Phase 24 replaces these placeholders:
 #   @{for}       watch_alert_for: how long something has to be wrong
+#   @{recent}    two and a half scrape intervals
 #   @{members}   members that are wanted
 #   @{managers}  managers, and so Consul servers, that are wanted
 #   @{database}  mariadb_cluster_name: the same nodes may carry another one
@@ -111,9 +112,10 @@ groups:
           next: "swarmbook explain no-writer"
 
       # The agents never report two writers (decision 0035), so this rule checks the servers. Two writable servers mean that
-      # someone has turned off read_only, or that an agent hangs.
+      # someone has turned off read_only, or that an agent hangs. Only recent samples count: after a restart, Prometheus
+      # would otherwise report a failed writer's last sample for five minutes.
       - alert: WriterDoubled
-        expr: count(mysql_global_variables_read_only == 0) > 1 and on() max(swarmbook_member_term) > 0
+        expr: count(last_over_time(mysql_global_variables_read_only[@{recent}]) == 0) > 1 and on() max(swarmbook_member_term) > 0
         for: "@{for}"
         labels: {severity: page}
         annotations:
