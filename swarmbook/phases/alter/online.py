@@ -27,7 +27,8 @@ _USER = "swarmbook_alter"
 _LOGIN_MARKER = re.compile(r"swarmbook-[0-9a-f]+-(in|root)\n")
 _OPTIONS = (
     "--execute", "--no-version-check", "--recursion-method=none", "--charset=utf8mb4", "--progress=time,5",
-    "--chunk-time=0.1", "--max-flow-ctl=10", "--no-check-alter", "--no-check-unique-key-change",
+    # Other commits wait behind each chunk. Chunks of 0.03 s copy as fast as chunks of 0.1 s, with shorter pauses.
+    "--chunk-time=0.03", "--max-flow-ctl=10", "--no-check-alter", "--no-check-unique-key-change",
     # Keep the new table after a failure. remove_leftovers drops it later, after the triggers that write to it.
     "--no-drop-new-table",
 )  # fmt: skip
