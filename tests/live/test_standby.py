@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import secrets
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
 import pymysql
 import pytest
+from docker.types import IPAMConfig, IPAMPool
 
 from .conftest import LABEL, Lab, until
 from .test_by_hand import run_inspection_cells
@@ -40,7 +42,9 @@ class LabPair:
         self.second.ensure_built()
         (self.second.folder / "secrets" / "galera-password").write_text(self.first.secret("galera-password"))
         api = self.first.docker.api
-        api.create_network(self.between, driver="bridge", labels={LABEL: self.first.name})
+        # A subnet from Docker's default pools may already be in use inside a node, by its own docker_gwbridge.
+        ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=f"100.64.{secrets.randbelow(256)}.0/24")])
+        api.create_network(self.between, driver="bridge", ipam=ipam, labels={LABEL: self.first.name})
         for lab in (self.first, self.second):
             for node in lab.params["nodes"]:
                 api.connect_container_to_network(lab.machine(node).container, self.between)
