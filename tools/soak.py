@@ -161,6 +161,7 @@ def main(arguments: Sequence[str]) -> int:
         # The file's values win, because the machines already have its disk size.
         values = production.parameters(outside) | yaml.safe_load(lab.params.read_text("utf-8"))
         values |= {"watch_alert_for": _ALERT_DELAY_S, "backup_hours": 1, "endpoint_reader_port": 3308}
+        values |= {"archive_seconds": 60, "use_connections": 2}  # leave CPU time for the recoveries on two cores
         lab.params.write_text(yaml.safe_dump(values), "utf-8")
         lab.run()
         os.environ["SWARMBOOK_HOME"] = str(lab.home)

@@ -6,6 +6,7 @@ These threads share the work:
 - The HTTP thread answers health checks from that status (:class:`Publisher`).
 - A third thread runs the writer's blocking tasks (:class:`WriterTasks`).
 - Two more threads check the member's progress and its disk (:class:`Watchdog`).
+- The last thread measures the outages of other members (:class:`PeerOutages`), for ``Publisher``.
 
 ``Publisher``, ``WriterTasks`` and ``Watchdog`` hold all the state that the threads share. Everything else belongs to
 the control loop, including its connection: a persistent ``mariadb`` client on the Unix socket.
@@ -280,6 +281,8 @@ def main() -> None:
     threading.excepthook = _exit_on_thread_error
     for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk):
         threading.Thread(target=task.run, daemon=True).start()
+    outages = agent.publisher.peer_outages
+    threading.Thread(target=outages.run, args=(lambda: agent.writer_tasks.peers,), daemon=True).start()
     threading.Thread(target=agent.publisher.http.serve, args=(listener,), daemon=True).start()
     agent.run()
 

@@ -21,6 +21,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from swarmbook.agent.http_server import Pollers, Server
+from swarmbook.agent.peer_outages import PeerOutages
 from swarmbook.agent.peers import own_report
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, STABLE_AFTER_S
 from swarmbook.agent.stalls import Progress
@@ -43,6 +44,7 @@ class Publisher:
         self.handing_over = False
         self.last_change = time.monotonic()
         self.pollers = Pollers()
+        self.peer_outages = PeerOutages()
         self.http = Server(self.answer, self.pollers, self.may_delay)
 
     @property
@@ -98,6 +100,8 @@ class Publisher:
             return 200, status.state
         if path == "/metrics":
             gauges = metrics(status, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
-            return 200, f"{stall_metric(self._progress())}\n{gauges}"
+            # A member outside the primary component does not know the other members' current addresses.
+            outages = self.peer_outages.metrics() if fresh and status.primary else []
+            return 200, "\n".join([stall_metric(self._progress()), *outages, gauges])
         code = {"/writer": writer, "/reader": reads if cluster else reader}.get(path, 400)
         return code, status.state

@@ -229,6 +229,23 @@ def test_a_member_without_quorum_raises_an_alert(lab: Lab) -> None:
     wait_until_cleared(lab, "GaleraNotPrimary", "GaleraSizeBelowWanted")
 
 
+def test_a_restart_of_prometheus_does_not_reset_the_outage_of_a_member(lab: Lab) -> None:
+    lab.ensure_built()
+    prometheus_node = query_prometheus(lab, "asked.node")
+    node = next(each for each in NODES if each != writer(lab))
+    query = "[each.points[0][1] for each in asked.query('min(swarmbook_member_peer_down_seconds{peer=\"galera-%s\"})')]"
+    with fires(lab, "GaleraMemberDown"):
+        kill_member(lab, node)
+    (down_s,) = query_prometheus(lab, query % node)
+    killed = container(lab, prometheus_node, "galera-watch_prometheus")
+    lab.machine(prometheus_node).sh(f"docker kill {killed}")
+    until(lambda: lab.book("alerts").code == 1 and alerts_named(lab, "GaleraMemberDown"), why="no alert")
+    assert killed not in [container(lab, each, "galera-watch_prometheus") for each in NODES]
+    assert query_prometheus(lab, query % node)[0] > down_s
+    restart_members(lab, node)
+    wait_until_cleared(lab, "GaleraMemberDown", "GaleraSizeBelowWanted")
+
+
 def test_flow_control_raises_an_alert(lab: Lab) -> None:
     """Table locks on one member make all the others wait. Each lock is too short for the agent to intervene."""
     lab.ensure_built()

@@ -9,7 +9,7 @@ from typing import Any
 import yaml
 
 from swarmbook.components.ca_rotation import expiry_alert_days
-from swarmbook.components.galera.members import monitoring_service, monitoring_stack
+from swarmbook.components.galera.members import member_name, monitoring_service, monitoring_stack
 from swarmbook.params import Params
 
 #: The scrape jobs: node exporters, the members' agents, the members through the mysqld exporter, and Consul servers.
@@ -62,8 +62,10 @@ def rules_yaml(params: Params) -> str:
     page_days = min(45, params.certificate_renew_days // 4)
     values: dict[str, object] = {
         "for": f"{params.watch_alert_for}s",
+        "for_s": params.watch_alert_for,
         "recent": f"{2500 * params.watch_interval}ms",
         "members": len(params.members()),
+        "names": "|".join(member_name(params, node) for node in params.members()),
         "managers": len(params.managers()),
         "days": max(expiry_alert_days(params), 2 * page_days),
         "page_days": page_days,

@@ -1,7 +1,9 @@
 # The alert rules. Phase 24 replaces these placeholders:
 #   @{for}       watch_alert_for: how long something has to be wrong
+#   @{for_s}     the same, as a number of seconds
 #   @{recent}    two and a half scrape intervals
 #   @{members}   members that are wanted
+#   @{names}     a regular expression for their names
 #   @{managers}  managers, and so Consul servers, that are wanted
 #   @{database}  mariadb_cluster_name: the same nodes may carry another one
 #   @{days}      days that a certificate has to have left: a run renews one before that, so something keeps runs from happening
@@ -29,6 +31,14 @@ groups:
         annotations:
           what: "The Galera cluster has {{ $value }} of @{members} members."
           next: "swarmbook status PARAMS; then: swarmbook run PARAMS --from 07"
+
+      # The other members measure the outage, so this alert is not delayed if Prometheus failed together with the member.
+      - alert: GaleraMemberDown
+        expr: min by (peer) (last_over_time(swarmbook_member_peer_down_seconds{peer=~"@{names}"}[@{recent}])) > @{for_s}
+        labels: {severity: page}
+        annotations:
+          what: "{{ $labels.peer }} has not served for {{ $value }} seconds."
+          next: "swarmbook status PARAMS"
 
       # A member without quorum answers no query. If no member is Primary, no one can write: see the full outage in the docs.
       - alert: GaleraNotPrimary

@@ -18,7 +18,7 @@ from swarmbook.ssh.hosts import Host
 #: The alerts that each scope silences, as Alertmanager's matchers. No scope includes the heartbeat.
 SCOPES = {
     "manual": ['severity=~"page|ticket"', 'alertname!~"AlertDeliveryFailing|TestAlert"'],
-    "restart": ['alertname=~"GaleraSizeBelowWanted|GaleraNotPrimary|GaleraFlowControl|TargetDown|SwarmManagersLost"'],
+    "restart": ['alertname=~"Galera(SizeBelowWanted|MemberDown|NotPrimary|FlowControl)|TargetDown|SwarmManagersLost"'],
 }
 _FOLDER = "/etc/swarmbook/metrics"
 #: Seconds that a silence continues after a restart, so that Prometheus can scrape the recovered services.

@@ -1,0 +1,40 @@
+"""Measure how long each other member has been down.
+
+Prometheus cannot measure this if it fails together with that member, because a restart resets its alerts' delays.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Iterable, Mapping
+
+from swarmbook.agent import peers
+from swarmbook.agent.startup import State
+
+_INTERVAL_S = 3.0
+_METRIC = "swarmbook_member_peer_down_seconds"
+
+
+class PeerOutages:
+    """Tracks the members that this agent has seen serving. Any thread may call :meth:`metrics`."""
+
+    def __init__(self) -> None:
+        self._down_since: dict[str, float] = {}
+        self._down_s: Mapping[str, float] = {}
+
+    def run(self, addresses: Callable[[], Iterable[str]]) -> None:
+        """Query the other members for as long as the process lives."""
+        while True:
+            reports = peers.reports(filter(None, addresses()))
+            self.update({report.name for report in reports if report.state is State.PRIMARY}, time.monotonic())
+            time.sleep(_INTERVAL_S)
+
+    def update(self, serving: Collection[str], now: float) -> None:
+        """Record which members serve at the time ``now``."""
+        self._down_since = {name: self._down_since.get(name, now) for name in self._down_s if name not in serving}
+        self._down_s = {name: now - self._down_since.get(name, now) for name in {*self._down_s, *serving}}
+
+    def metrics(self) -> list[str]:
+        """Return the lines of the Prometheus metric, which is 0 for a member that serves."""
+        samples = [f'{_METRIC}{{peer="{name}"}} {seconds:.0f}' for name, seconds in sorted(self._down_s.items())]
+        return [f"# TYPE {_METRIC} gauge", *samples]
