@@ -18,6 +18,7 @@ class BackupMetric(str, Enum):
     VERIFIED = "swarmbook_backup_last_verified_seconds"
     ARCHIVED = "swarmbook_archive_last_seconds"
     RESTORING = "swarmbook_backup_last_restoring_seconds"
+    OLDEST = "swarmbook_backup_oldest_seconds"
     FAILURES = "swarmbook_backup_failures"
     BINLOG_EXCESS = "swarmbook_binlog_excess_bytes"
 

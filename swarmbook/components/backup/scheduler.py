@@ -237,9 +237,8 @@ class Scheduler:
                 )
         owner = f"{schedule.cluster}/{schedule.database}"
         contents = contents.until(now)
-        backups = [
-            each for each in contents.snapshots if each.complete and (each.owner, each.history) == (owner, history)
-        ]
+        own_backups = [each for each in contents.snapshots if each.complete and each.owner == owner]
+        backups = [each for each in own_backups if each.history == history]
         coverages = coverage_of(
             [each for each in backups if each.time >= since] or backups[-1:], contents.segments, owner
         )
@@ -253,7 +252,7 @@ class Scheduler:
         untested = last if last and restore_due(last, contents.test_restore_times, now) else None
         self._start_worker(needed, untested, busy=busy, writable=writable == "1")
         add_shard = self._may_start("shard", needed=self._listing.is_full)
-        self._publish_tasks()
+        self._publish_tasks(oldest_backup=own_backups[0].time if own_backups else now)
         template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
         shard = self._restic.shard(self._listing.open_shard)
         run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, bases, log)
@@ -342,9 +341,10 @@ class Scheduler:
             lines = (self._sample(metric, at.timestamp()) for metric, at in times.items())
             _write_report(Path(METRICS, "schedule.prom"), "".join(lines))
 
-    def _publish_tasks(self) -> None:
+    def _publish_tasks(self, oldest_backup: datetime) -> None:
         lines = [self._sample(BackupMetric.FAILURES, count, task=task) for task, (count, _) in self._failures.items()]
         lines.append(self._sample(BackupMetric.RESTORING, self._restoring_at))
+        lines.append(self._sample(BackupMetric.OLDEST, oldest_backup.timestamp()))
         _write_report(Path(METRICS, "tasks.prom"), "".join(lines))
 
     def _monitor_binlog_size(self) -> None:

@@ -49,6 +49,7 @@ def required_metrics(params: Params) -> dict[str, int]:
         database = f'{{database="{params.mariadb_cluster_name}"}}'
         required[f"swarmbook_backup_last_scheduled_seconds{database}"] = 1
         required[f"swarmbook_backup_failures{database}"] = 1
+        required[f"swarmbook_backup_oldest_seconds{database}"] = 1
         if params.mariadb_binlog_days:
             required[f"swarmbook_archive_last_seconds{database}"] = 1
             required[f"swarmbook_binlog_excess_bytes{database}"] = 1
@@ -73,6 +74,7 @@ def rules_yaml(params: Params) -> str:
         "verified": 8 * 24 if params.with_backups else 26,
         "verify": "--maintain --verify" if params.with_backups else "--verify",
         "scheduled": 2 * params.backup_hours,
+        "retained": params.backup_days + 30,
     }
     text = files("swarmbook.components.monitoring").joinpath("rules.yaml").read_text("utf-8")
     rules = yaml.safe_load(_PLACEHOLDER.sub(lambda match: str(values[match[1]]), text.partition("\ngroups:\n")[2]))

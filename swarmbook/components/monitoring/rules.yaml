@@ -11,6 +11,7 @@
 #   @{verified}  hours between test restores: 26, or 8 days with scheduled backups
 #   @{verify}    the options of `swarmbook backup` for a test restore
 #   @{scheduled} twice backup_hours
+#   @{retained}  backup_days plus 30
 # Severity "page" is urgent, and "ticket" can wait until morning. The annotations give the problem and the next command.
 groups:
   - name: wanted
@@ -321,6 +322,15 @@ groups:
         annotations:
           what: "The last scheduled backup is more than @{scheduled} hours old."
           next: "swarmbook run PARAMS --only 11"
+
+      # The nodes cannot delete backups, so the repository grows until an operator removes the expired ones.
+      - alert: BackupMaintenanceOverdue
+        expr: time() - max(swarmbook_backup_oldest_seconds{database="@{database}"}) > @{retained} * 86400
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "The repository keeps growing: it holds backups that expired more than 30 days ago."
+          next: "swarmbook backup PARAMS --maintain"
 
       # A timer runs `swarmbook archive` every minute. Commits since the last run exist only on the members.
       - alert: ArchiveAge

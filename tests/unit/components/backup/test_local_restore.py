@@ -110,3 +110,7 @@ def test_a_reader_instead_of_the_writer_runs_one_test_restore_of_the_latest_back
         f'verified_seconds{{database="galera",source="schedule"}} {tested.timestamp():.0f}'
         in (home / "schedule.prom").read_text()
     )
+    assert (
+        f'oldest_seconds{{database="galera",source="schedule"}} {restic.contents().snapshots[0].time.timestamp():.0f}'
+        in (home / "tasks.prom").read_text()
+    )
