@@ -87,6 +87,12 @@ test-vm: $(DEV) ## test clusters on virtual machines, including reboots and a 1 
 .PHONY: test-all
 test-all: test test-live test-long test-systems test-vm ## run all tests
 
+TESTS := -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests
+
+.PHONY: coverage
+coverage: $(DEV) ## measure which lines the tests reach, also in containers; writes coverage-results/ (TESTS=ARGUMENTS)
+	@$(BIN)/python -m tools.cover $(TESTS)
+
 .PHONY: pythons
 pythons: ## run the unit tests on every supported Python version that is installed
 	@tools/pythons.sh
