@@ -15,6 +15,7 @@ import json
 import random
 import resource
 import signal
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -36,11 +37,14 @@ _SETTINGS = {
     "mariadb_binlog_days": 1,
     "mariadb_settings": {"max_connections": 2100},
     "backup_keep": "1 last",
-    "lab_disk_gb": 20,
+    # The lab's second disk is a file on the computer's disk, so it would double the cost of every write.
+    "storage_layout": "existing",
 }
 #: Rows of 1 kB per INSERT. The values are random, so that they are not compressed.
 _ROWS = 25_000
 _FILL = f"SELECT RANDOM_BYTES(1000) FROM seq_1_to_{_ROWS}"  # noqa: S608 - a constant
+#: Few enough tables to be created within the timeout of a Docker API call.
+_TABLES_PER_CALL = 500
 _THROTTLE = """set -e; member=$(docker ps -qf @{name}); network="nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $member)"
 bytes=$(docker exec $member du -sb --exclude='binlog.*' --exclude=galera.cache --exclude='ib[_t]*' /var/lib/galera/data | cut -f 1)
 for device in $(docker exec $member ls /sys/class/net | grep eth); do
@@ -99,7 +103,9 @@ def _measure(lab: Lab, verb: str, *options: str) -> tuple[float, float]:
 
     threading.Thread(target=sample, daemon=True).start()
     try:
-        return lab.command(verb, *options), max(samples)
+        seconds = lab.command(verb, *options)
+        print(f"{' '.join((verb, *options))}: {seconds:.1f} s", file=sys.stderr)
+        return seconds, max(samples)
     finally:
         done.set()
 
@@ -109,7 +115,7 @@ def _free_space(control: DrillLab) -> None:
     for node in control.nodes:
         control.retry_sql(node, "SET wsrep_sync_wait = 1; SELECT 1 FROM mysql.wsrep_cluster")
         control.sql(node, "FLUSH LOCAL BINARY LOGS; PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY")
-        control.run(node, sh("rm -rf @{folder}/replaced-*; fstrim -a || true", folder=data_folder(control.book.params)))
+        control.run(node, sh("rm -rf @{folder}/replaced-*", folder=data_folder(control.book.params)))
     control.remove_moved_data()
 
 
@@ -131,6 +137,9 @@ def _operations(lab: Lab, only: str, *, disruptive: bool = True) -> Figures:
     ]
     figures = {" ".join(command[:2]): _measure(lab, *command) for command in commands}
     with _control(lab) as control:
+        tables = control.sql(control.writer, "SHOW TABLES FROM copy").split()
+        for first in range(0, len(tables), _TABLES_PER_CALL):
+            control.sql(control.writer, f"USE copy; DROP TABLE {', '.join(tables[first : first + _TABLES_PER_CALL])}")
         control.sql(control.writer, "DROP DATABASE copy")
         _free_space(control)
         figures["state transfer"] = _state_transfer(control), 0
@@ -148,7 +157,9 @@ def _tables(lab: Lab, scale: float) -> Iterator[Figures]:
     created = 0
     for count in (round(1000 * scale), round(10_000 * scale)):
         with _control(lab) as control:
-            control.sql(control.writer, f"DELIMITER //\nFOR n IN {created + 1} .. {count} DO {create}; END FOR//")
+            for done in range(created, count, _TABLES_PER_CALL):
+                numbers = f"{done + 1} .. {min(done + _TABLES_PER_CALL, count)}"
+                control.sql(control.writer, f"DELIMITER //\nFOR n IN {numbers} DO {create}; END FOR//")
             _free_space(control)
         created = count
         yield _operations(lab, "app")
