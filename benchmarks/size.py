@@ -37,7 +37,7 @@ _SETTINGS = {
     "mariadb_binlog_days": 1,
     "mariadb_settings": {"max_connections": 2100},
     "backup_keep": "1 last",
-    # The lab's second disk is a file on the computer's disk, so it would double the cost of every write.
+    # Docker's data goes directly into the machine's volume. The second disk is a file there, which doubles every write.
     "storage_layout": "existing",
 }
 #: Rows of 1 kB per INSERT. The values are random, so that they are not compressed.
@@ -65,7 +65,8 @@ def _limited_lab(**settings: object) -> Iterator[Lab]:
         lab.command("run", "--to", "01")
         limit = {"Name": "nofile", "Soft": 1024, "Hard": resource.getrlimit(resource.RLIMIT_NOFILE)[1]}
         configure = sh(
-            "mkdir -p /etc/docker; echo @{settings} > /etc/docker/daemon.json; systemctl try-restart docker",
+            "mkdir -p /etc/docker /lab/docker /var/lib/docker; mount --bind /lab/docker /var/lib/docker; "
+            "echo @{settings} > /etc/docker/daemon.json; systemctl try-restart docker",
             settings=json.dumps({"default-ulimits": {"nofile": limit}}),
         )
         with open_lab(lab) as (book, machines):
