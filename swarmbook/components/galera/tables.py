@@ -17,13 +17,16 @@ CONVERTED_SUFFIX, ORIGINAL_SUFFIX = "__swarmbook", "__unreplicated"
 CONVERTING = "conversion not finished"
 #: _MAX_TABLES limits the tables that the query returns. _MAX_LISTED limits the tables that a check names.
 _MAX_TABLES, _MAX_LISTED = 200, 10
-_QUERY = f"""SELECT JSON_ARRAY(t.TABLE_SCHEMA, t.TABLE_NAME, COALESCE(t.ENGINE, 'broken'), t.TABLE_TYPE = 'BASE TABLE' AND NOT EXISTS (
-  SELECT 1 FROM information_schema.TRIGGERS WHERE BINARY TRIGGER_SCHEMA = t.TABLE_SCHEMA AND BINARY EVENT_OBJECT_TABLE = t.TABLE_NAME))
-FROM information_schema.TABLES t LEFT JOIN information_schema.TABLE_CONSTRAINTS k
-  ON BINARY k.TABLE_SCHEMA = t.TABLE_SCHEMA AND BINARY k.TABLE_NAME = t.TABLE_NAME AND k.CONSTRAINT_TYPE = 'PRIMARY KEY'
-WHERE t.TABLE_TYPE NOT IN ('VIEW', 'SEQUENCE') AND t.TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
-  AND (COALESCE(t.ENGINE, '') <> 'InnoDB' OR k.CONSTRAINT_NAME IS NULL OR t.TABLE_NAME RLIKE '{CONVERTED_SUFFIX}$')
-ORDER BY t.TABLE_NAME NOT RLIKE '{CONVERTED_SUFFIX}$', t.ENGINE <=> 'InnoDB' OR t.TABLE_NAME RLIKE '{ORIGINAL_SUFFIX}$', 1 LIMIT {_MAX_TABLES}"""  # noqa: S608 - constants
+# The rows are grouped instead of joined: information_schema has no indexes, so a join would take quadratic time.
+_QUERY = f"""SELECT JSON_ARRAY(db, name, COALESCE(engine, 'broken'), type = 'BASE TABLE' AND NOT has_trigger) FROM (
+  SELECT MAX(db) db, MAX(name) name, MAX(engine) engine, MAX(type) type, MAX(has_key) has_key, MAX(has_trigger) has_trigger FROM (
+    SELECT TABLE_SCHEMA db, TABLE_NAME name, ENGINE engine, TABLE_TYPE type, 0 has_key, 0 has_trigger FROM information_schema.TABLES
+    UNION ALL SELECT TABLE_SCHEMA, TABLE_NAME, NULL, NULL, 1, 0 FROM information_schema.TABLE_CONSTRAINTS WHERE CONSTRAINT_TYPE = 'PRIMARY KEY'
+    UNION ALL SELECT TRIGGER_SCHEMA, EVENT_OBJECT_TABLE, NULL, NULL, 0, 1 FROM information_schema.TRIGGERS
+  ) facts GROUP BY BINARY facts.db, BINARY facts.name
+) t WHERE type NOT IN ('VIEW', 'SEQUENCE') AND db NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
+  AND (COALESCE(engine, '') <> 'InnoDB' OR NOT has_key OR name RLIKE '{CONVERTED_SUFFIX}$')
+ORDER BY name NOT RLIKE '{CONVERTED_SUFFIX}$', engine <=> 'InnoDB' OR name RLIKE '{ORIGINAL_SUFFIX}$', 1 LIMIT {_MAX_TABLES}"""  # noqa: S608 - constants
 
 
 @dataclass(frozen=True)
