@@ -4,6 +4,7 @@ Usage: python -m tools.soak [--minutes 120] [--seed 1]
 
 The repository, the mail server and the webhook receiver run on this computer. Exits with 1 if an acknowledged commit is
 lost, an outage does not page, a page has no outage, or swarmbook's processes grow by 10% in the second half.
+The lab's nodes also monitor this computer's disk, so do not fill it meanwhile.
 """
 
 from __future__ import annotations
@@ -105,10 +106,14 @@ def _restart_stopped_managers(book: Book) -> None:
     wait_until_healthy(book, "the lab")
 
 
+def _describe(labels: Mapping[str, str]) -> str:
+    return " ".join(labels[key] for key in ("alertname", "node", "peer", "mountpoint") if key in labels)
+
+
 def _pages(requests: Iterable[tuple[str, Mapping[str, Any]]], since: float) -> list[tuple[str, float]]:
     alerts = (alert for _, body in requests for alert in body["alerts"] if alert["labels"]["severity"] == "page")
     starts = ((alert, datetime.fromisoformat(f"{alert['startsAt'][:19]}+00:00").timestamp()) for alert in alerts)
-    return [(alert["labels"]["alertname"], started) for alert, started in starts if started >= since]
+    return [(_describe(alert["labels"]), started) for alert, started in starts if started >= since]
 
 
 def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Iterator[str]:
