@@ -386,7 +386,7 @@ class Params(BaseModel):
     archive_seconds: int = _param(60, "11", "seconds between scheduled uploads of binary logs", ge=5, le=120)
     backup_days: int = _param(
         30,
-        "26",
+        "24 26",
         "days to keep backups when with_backups is set; replaces backup_keep",
         ge=1,
         le=3650,

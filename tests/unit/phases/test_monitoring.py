@@ -81,7 +81,7 @@ def test_each_alert_has_a_test_case_and_a_next_command() -> None:
 
 
 def test_the_alert_thresholds_come_from_the_parameters() -> None:
-    text = rules_yaml(SHOP.model_copy(update={"watch_alert_for": 3}))
+    text = rules_yaml(SHOP.model_copy(update={"watch_alert_for": 3}).view("24"))
     assert "@{" not in text
     assert "vector(2)" in text and "vector(3)" in text and "for: 3s" in text
     assert expiry_alert_days(SHOP) == 14
