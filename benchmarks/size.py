@@ -37,7 +37,7 @@ _SETTINGS = {
     "mariadb_binlog_days": 1,
     "mariadb_settings": {"max_connections": 2100},
     "backup_keep": "1 last",
-    # Docker's data goes directly into the machine's volume. The second disk is a file there, which doubles every write.
+    # Keep Docker's data in the machine's volume. The lab's second disk is a loop device, which slows every write.
     "storage_layout": "existing",
 }
 #: Rows of 1 kB per INSERT. The values are random, so that they are not compressed.

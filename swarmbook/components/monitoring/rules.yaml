@@ -3,7 +3,7 @@
 #   @{for_s}     the same, as a number of seconds
 #   @{recent}    two and a half scrape intervals
 #   @{members}   members that are wanted
-#   @{names}     a regular expression for their names
+#   @{names}     a regular expression that matches the configured members' names
 #   @{managers}  managers, and so Consul servers, that are wanted
 #   @{database}  mariadb_cluster_name: the same nodes may carry another one
 #   @{days}      days that a certificate has to have left: a run renews one before that, so something keeps runs from happening
