@@ -3,6 +3,10 @@
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
+COPY force_binlog.c prefer_innodb.c rewrite.h /usr/share/swarmbook/
+
+# Do all downloads in one step. After a cached step, a later one could ask for a version that the mirror has dropped.
+#
 # mariadb-server and mariadb-client depend on Perl, rsync, lsof and more (60 MB), which a member does not use. Only the
 # -core packages are installed. The required files of the other two are extracted at the same version, so apt stays
 # consistent.
@@ -20,15 +24,28 @@ RUN set -eu; \
     # From Debian 13 on, python3-minimal contains every module that the agent imports.
     python3 -c 'import dataclasses, json' 2> /dev/null || apt-get install -q -y --no-install-recommends libpython3-stdlib; \
     version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
-    cd /tmp; \
-    apt-get download -q "mariadb-server=${version}" "mariadb-client=${version}"; \
-    dpkg-deb --fsys-tarfile mariadb-server_*.deb | tar -x -C / --no-same-owner --wildcards \
-        './usr/bin/wsrep_sst_common' './usr/bin/wsrep_sst_mariabackup' './usr/lib/mysql/plugin/*.so'; \
+    mkdir /tmp/build; \
+    cd /tmp/build; \
+    apt-get download -q "mariadb-server=$version" "mariadb-client=$version" "libmariadbd-dev=$version"; \
+    for package in *.deb; do dpkg-deb -x "$package" .; done; \
+    cp -a --parents usr/bin/wsrep_sst_common usr/bin/wsrep_sst_mariabackup usr/lib/mysql/plugin/*.so /; \
     # Which of these tools the core packages contain depends on the Debian release.
-    set --; for name in admin dump check binlog; do [ -e "/usr/bin/mariadb-$name" ] || set -- "$@" "./usr/bin/mariadb-$name"; done; \
-    dpkg-deb --fsys-tarfile mariadb-client_*.deb | tar -x -C / --no-same-owner "$@"; \
-    mkdir -p /usr/share/swarmbook; \
+    for name in admin dump check binlog; do [ -e "/usr/bin/mariadb-$name" ] || cp -a "usr/bin/mariadb-$name" /usr/bin/; done; \
     for name in mariadb-server mariadb-client; do echo "pkg:deb/debian/$name@$version"; done > /usr/share/swarmbook/also; \
+    # Build the plugins and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
+    dpkg-query -W -f '${Package}\n' | sort > before; \
+    apt-get install -q -y --no-install-recommends gcc libc6-dev tzdata $(apt-cache pkgnames tzdata-legacy); \
+    for plugin in force_binlog prefer_innodb; do \
+        gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
+            -o "/usr/lib/mysql/plugin/$plugin.so" "/usr/share/swarmbook/$plugin.c"; \
+    done; \
+    cp -rL /usr/share/zoneinfo zoneinfo; \
+    rm -rf zoneinfo/right zoneinfo/posix; \
+    usr/bin/mariadb-tzinfo-to-sql --skip-write-binlog zoneinfo > zones.sql; \
+    { echo 'USE mysql;'; cat zones.sql; \
+      echo "SET SESSION wsrep_on = OFF, sql_log_bin = OFF;"; \
+      echo "ALTER TABLE time_zone COMMENT 'tzdata $(dpkg-query -W -f '${Version}' tzdata)';"; } > /usr/share/swarmbook/time_zones.sql; \
+    dpkg-query -W -f '${Package}\n' | sort | comm -13 before - | xargs apt-get purge -q -y; \
     cd /usr/lib/mysql/plugin; \
     rm -f auth_pam.so auth_pam_v1.so ha_sphinx.so handlersocket.so ha_federated.so ha_federatedx.so; \
     # MariaDB 10.11 uses the second path.
@@ -42,61 +59,29 @@ RUN set -eu; \
     mariadbd --version | sed 's/.*Ver \([0-9]*\.[0-9]*\)\..*/\1/' > /usr/share/swarmbook/series; \
     mariadbd --version; mariadb-backup --version; mariadb-dump --version; mariadb-admin --version; mariadb-check --version; mariadb-binlog --version
 
-# The next four steps patch the SST script. The self-test below fails the build if one of them did not match.
-#
-# The donor's SST script sleeps for ten seconds between its two connections to the joiner (the position, then the
-# backup), and no setting disables that. The sleep covers a race: the joiner's second socat listens only after the first
-# has exited, and a donor that connects in between is refused, which fails the transfer. The supervisor sets `[sst]
-# sockopt=retry=...,interval=...` so that socat retries instead, and this patch skips the sleep when that option is set.
-# Percona fixed the race in the same way (percona/percona-xtradb-cluster pull 479).
-#
-# The donor cannot reach the first listener twice: with TLS, its first connection ends only after the joiner's socat has
-# accepted it, and socat closes its listening socket on accept.
-RUN sed -i '/Sleeping before data transfer for SST/{n;s/^\( *\)sleep 10$/\1case "${sockopt:-}" in *retry=*) ;; *) sleep 10 ;; esac/}' /usr/bin/wsrep_sst_mariabackup
-
-# socat copies 8 KiB at a time, half a TLS record, and `[sst]` has no setting for that. With a buffer the size of a
-# pipe, 2 GB take 25 s instead of 36 s (measured on two cores; 1 MiB gains little more).
-RUN sed -i 's/tcmd="socat -u /tcmd="socat -b 65536 -u /' /usr/bin/wsrep_sst_mariabackup
-
-# A joiner whose transfer fails leaves the group immediately. If its donor was killed, both members disappear before the
-# group has evicted the donor. One member of three has no quorum, so the database stays down (observed in a drill). This
-# patch makes the joiner wait GALERA_STAY_S seconds, until the donor is evicted. A normal stop (status 3) is not
-# delayed.
-RUN sed -i '/wsrep_log_error "Cleanup after exit with status/a\        [ "$WSREP_SST_OPT_ROLE" != joiner ] || [ "$estatus" -eq 3 ] || sleep "${GALERA_STAY_S:-0}"' /usr/bin/wsrep_sst_mariabackup
-
-# The joiner's script does not sync, and the server syncs only InnoDB's files. A power cut soon after a transfer was
-# observed to leave the system tables and all table definitions empty. Until the script exits, Galera's state file marks
-# the data as invalid, so syncing here is safe.
-RUN sed -i 's/^\( *\)DATA="$TDATA"$/&; sync -f "$DATA" || exit 22/' /usr/bin/wsrep_sst_mariabackup
-
-# Build the plugins and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
-COPY force_binlog.c prefer_innodb.c rewrite.h /usr/share/swarmbook/
-RUN set -eu; \
-    export DEBIAN_FRONTEND=noninteractive; \
-    mkdir /tmp/build; \
-    cd /tmp/build; \
-    dpkg-query -W -f '${Package}\n' | sort > before; \
-    apt-get update -q; \
-    legacy="$(apt-cache pkgnames tzdata-legacy)"; \
-    apt-get install -q -y --no-install-recommends gcc libc6-dev tzdata $legacy; \
-    version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
-    apt-get download -q "libmariadbd-dev=$version" "mariadb-client=$version" "mariadb-server=$version"; \
-    dpkg-deb --fsys-tarfile libmariadbd-dev_*.deb | tar -x ./usr/include; \
-    for package in mariadb-*.deb; do dpkg-deb -x "$package" .; done; \
-    for plugin in force_binlog prefer_innodb; do \
-        gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
-            -o "/usr/lib/mysql/plugin/$plugin.so" "/usr/share/swarmbook/$plugin.c"; \
-    done; \
-    cp -rL /usr/share/zoneinfo zoneinfo; \
-    rm -rf zoneinfo/right zoneinfo/posix; \
-    usr/bin/mariadb-tzinfo-to-sql --skip-write-binlog zoneinfo > zones.sql; \
-    { echo 'USE mysql;'; cat zones.sql; \
-      echo "SET SESSION wsrep_on = OFF, sql_log_bin = OFF;"; \
-      echo "ALTER TABLE time_zone COMMENT 'tzdata $(dpkg-query -W -f '${Version}' tzdata)';"; } > /usr/share/swarmbook/time_zones.sql; \
-    dpkg-query -W -f '${Package}\n' | sort | comm -13 before - | xargs apt-get purge -q -y; \
-    cd /; \
-    apt-get clean; \
-    rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/dpkg/*-old
+# Patch the SST script. The self-test below fails the build if a patch did not match.
+RUN sed -i /usr/bin/wsrep_sst_mariabackup \
+    # The donor's SST script sleeps for ten seconds between its two connections to the joiner (the position, then the
+    # backup), and no setting disables that. The sleep covers a race: the joiner's second socat listens only after the
+    # first has exited, and a donor that connects in between is refused, which fails the transfer. The supervisor sets
+    # `[sst] sockopt=retry=...,interval=...` so that socat retries instead, and this patch skips the sleep when that
+    # option is set. Percona fixed the race in the same way (percona/percona-xtradb-cluster pull 479).
+    #
+    # The donor cannot reach the first listener twice: with TLS, its first connection ends only after the joiner's socat
+    # has accepted it, and socat closes its listening socket on accept.
+    -e '/Sleeping before data transfer for SST/{n;s/^\( *\)sleep 10$/\1case "${sockopt:-}" in *retry=*) ;; *) sleep 10 ;; esac/}' \
+    # socat copies 8 KiB at a time, half a TLS record, and `[sst]` has no setting for that. With a buffer the size of a
+    # pipe, 2 GB take 25 s instead of 36 s (measured on two cores; 1 MiB gains little more).
+    -e 's/tcmd="socat -u /tcmd="socat -b 65536 -u /' \
+    # A joiner whose transfer fails leaves the group immediately. If its donor was killed, both members disappear before
+    # the group has evicted the donor. One member of three has no quorum, so the database stays down (observed in a
+    # drill). This patch makes the joiner wait GALERA_STAY_S seconds, until the donor is evicted. A normal stop (status
+    # 3) is not delayed.
+    -e '/wsrep_log_error "Cleanup after exit with status/a\        [ "$WSREP_SST_OPT_ROLE" != joiner ] || [ "$estatus" -eq 3 ] || sleep "${GALERA_STAY_S:-0}"' \
+    # The joiner's script does not sync, and the server syncs only InnoDB's files. A power cut soon after a transfer was
+    # observed to leave the system tables and all table definitions empty. Until the script exits, Galera's state file
+    # marks the data as invalid, so syncing here is safe.
+    -e 's/^\( *\)DATA="$TDATA"$/&; sync -f "$DATA" || exit 22/'
 
 # Clients inside the container connect through the Unix socket. Since 11.4 the client uses TLS there too, and verifies
 # the server's certificate. An expired certificate would lock out root, the agent and the health check, and the swarm
