@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 import logging
 import time
 from datetime import datetime, timezone
@@ -44,17 +45,20 @@ class Listener(Protocol):
     def cell_finished(self, cell: Any, index: int, total: int, status: str, seconds: float) -> None: ...
 
 
-def save_notebook(nb: Any, path: Path) -> None:
+def save_notebook(nb: Any, path: Path, *, compact: bool = False) -> None:
     """Mask a notebook, and save it atomically.
+
+    Args:
+        compact: Write the JSON on one line, which is several times faster than Jupyter's layout.
 
     Raises:
         WorldError: The notebook could not be written. The previous version is intact.
     """
     # Mask the whole notebook again, to cover sources, parameters and outputs that bypassed the message filter. Keys are
     # not masked, because they define the notebook's structure. nbformat.write is not used, because it would
-    # validate the schema on each of a notebook's roughly 10 saves.
-    masked = nbformat.from_dict(mask_data(nb, keys=False))
-    text = str(nbformat.v4.writes_json(masked)) + "\n"
+    # validate the schema on every save.
+    masked = mask_data(nb, keys=False)
+    text = (json.dumps(masked) if compact else str(nbformat.v4.writes_json(nbformat.from_dict(masked)))) + "\n"
     try:
         # Never replace a special file, such as /dev/null or a pipe.
         if path.exists() and not path.is_file():
@@ -158,7 +162,7 @@ class Execution:
     def save(self) -> None:
         self.last_saved, self.unsaved = time.monotonic(), False
         if self.path is not None:
-            save_notebook(self.nb, self.path)
+            save_notebook(self.nb, self.path, compact=self.nb.metadata.papermill["status"] == RUNNING)
 
     def stream_mask(self, name: str) -> StreamMask:
         """Return the filter that masks secrets in the current cell's standard output or error."""

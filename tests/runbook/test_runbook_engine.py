@@ -57,6 +57,14 @@ def test_a_successful_notebook_is_saved_with_its_metadata(book: Any, tmp_path: P
     assert [p.name for p in tmp_path.iterdir() if p.name.startswith(".")] == []
 
 
+@pytest.mark.parametrize("source", ["1\n2", "1\n1 / 0"], ids=["completed", "failed"])
+def test_a_finished_notebook_has_jupyters_layout(book, tmp_path, source):
+    out = tmp_path / "out.ipynb"
+    with contextlib.suppress(PapermillExecutionError):
+        run(book.notebook("a", source), out)
+    assert out.read_text() == nbformat.writes(nbformat.read(out, as_version=4)) + "\n"
+
+
 @pytest.mark.parametrize(
     ("cell", "status", "ename", "kwargs"),
     [
