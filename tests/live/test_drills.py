@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Callable
 from typing import get_args
 
@@ -12,7 +13,6 @@ from swarmbook.params import Params
 
 from .conftest import Lab
 
-#: CI covers the drill through its notebook, in the browser.
 pytestmark = pytest.mark.long
 FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
@@ -43,3 +43,35 @@ def test_no_acknowledged_commit_is_lost_and_the_cluster_recovers(lab: Lab, fault
     assert (lab.runs[-1] / "drill.svg").read_text().startswith("<svg")
     lab.swarmbook("audit", str(lab.runs[-1])).expect(0)
     lab.book("verify").expect(0)
+
+
+DRILL_WITH_LATE_DESYNC = """
+import dataclasses, json, sys, threading, time
+from swarmbook.notebook import open_book
+from swarmbook.phases.drill import run
+
+book, drop_tables, states = open_book(sys.argv[1]), run.drop_tables, []
+
+def sql(statement):
+    command = f"docker exec $(docker ps -q --filter name=galera_d3) mariadb -N -e '{statement}'"
+    return book.run(command, "d3").stdout[0]
+
+def drop_tables_and_desync(book):
+    drop_tables(book)
+    sql("SET GLOBAL wsrep_desync = ON")
+    time.sleep(2)
+    states.append(sql('SHOW STATUS LIKE "wsrep_local_state_comment"').split()[1])
+    threading.Timer(2, sql, ["SET GLOBAL wsrep_desync = OFF"]).start()
+
+run.drop_tables = drop_tables_and_desync
+result = run.run_drill(book, "switch", 7, lambda _: None).result
+print(json.dumps({**dataclasses.asdict(result), "states": states}))
+book.close()
+"""
+
+
+def test_a_member_that_a_backup_desyncs_after_the_recovery_does_not_fail_the_drill(lab):
+    lab.ensure_built()
+    result = lab.call([sys.executable, "-c", DRILL_WITH_LATE_DESYNC, lab.file()]).expect(0).json
+    assert result["states"] == ["Donor/Desynced"]
+    assert result["whole_s"] is not None and result["kept"] and not result["unhealed"]

@@ -244,10 +244,17 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         ran = run_workload(book, fault.seconds, listen, stoppable=False, enough=is_drill_over)
         injector.join()
 
+        # Keep the samples that end the wait. A later one may show a member that a scheduled backup has desynced.
+        observed: dict[str, list[Sample]] = {}
+
+        def has_recovered() -> tuple[bool, str]:
+            observed.update(samples())
+            return recovery_time(observed, started[0]) is not None, _describe_latest(observed)
+
         try:
             wait_for(
                 "all members are serving again",
-                lambda: (recovery_time(samples(), started[0]) is not None, _describe_latest(samples())),
+                has_recovered,
                 timeout_s=_RECOVERY_TIMEOUT_S,
                 where=", ".join(lab.nodes),
                 next="swarmbook status PARAMS",
@@ -257,7 +264,6 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         checks = verify_journals(book, ran.folder)
         if not checks.failed:
             drop_tables(book)
-        observed = samples()
         unhealed = "not checked, because some members are not serving"
         if recovery_time(observed, started[0]) is not None:
             if not checks.failed:
