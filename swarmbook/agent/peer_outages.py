@@ -6,10 +6,10 @@ Prometheus cannot measure this if it fails together with that member, because a 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from swarmbook.agent import peers
-from swarmbook.agent.startup import State
+from swarmbook.agent.startup import Report, State
 
 _INTERVAL_S = 3.0
 _METRIC = "swarmbook_member_peer_down_seconds"
@@ -25,12 +25,16 @@ class PeerOutages:
     def run(self, addresses: Callable[[], Iterable[str]]) -> None:
         """Query the other members for as long as the process lives."""
         while True:
-            reports = peers.reports(filter(None, addresses()))
-            self.update({report.name for report in reports if report.state is State.PRIMARY}, time.monotonic())
+            self.update(peers.reports(filter(None, addresses())), time.monotonic())
             time.sleep(_INTERVAL_S)
 
-    def update(self, serving: Collection[str], now: float) -> None:
-        """Record which members serve at the time ``now``."""
+    def update(self, reports: Iterable[Report], now: float) -> None:
+        """Record which members serve at the time ``now``.
+
+        An outage ends only when the member is Synced again. Becoming a donor or taking a backup does not start one.
+        """
+        primary = (report for report in reports if report.state is State.PRIMARY)
+        serving = {report.name for report in primary if report.synced or report.name not in self._down_since}
         self._down_since = {name: self._down_since.get(name, now) for name in self._down_s if name not in serving}
         self._down_s = {name: now - self._down_since.get(name, now) for name in {*self._down_s, *serving}}
 
