@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import itertools
 import os
 import random
 import signal
@@ -30,6 +31,7 @@ import yaml
 
 from swarmbook.book.book import Book
 from swarmbook.components.health_gate import wait_until_healthy
+from swarmbook.components.monitoring.api import prometheus
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
 from swarmbook.components.workload.run import drop_tables, run_workload, verify_journals
 from swarmbook.model.health import SwarmState
@@ -38,6 +40,7 @@ from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import run_drill
 from swarmbook.phases.drill.step import result_checks
+from swarmbook.phases.drill.timeline import Sample
 from swarmbook.ssh.commands import sh
 from tools.lab import interrupt, new_lab
 
@@ -58,7 +61,7 @@ _RESOURCE_USAGE_SCRIPT = sh(
 
 @dataclass(frozen=True)
 class Outage:
-    """One drill: its start, the time of the cluster's recovery, and the seconds for which a member did not serve."""
+    """One drill: its start, the time of the cluster's recovery, and the longest outage of a member in seconds."""
 
     fault: str
     start: float
@@ -68,6 +71,15 @@ class Outage:
 
 def _clock(at: float) -> str:
     return time.strftime("%T", time.gmtime(at))
+
+
+def longest_outage(samples: Mapping[str, Sequence[Sample]]) -> float:
+    """Return the longest time for which one member did not serve without interruption. A donor serves."""
+    serving = (
+        [sample.at for sample in history if sample.size and sample.state in ("Synced", "Donor/Desynced")]
+        for history in samples.values()
+    )
+    return max((end - start for times in serving for start, end in itertools.pairwise(times)), default=0.0)
 
 
 def paging_problems(outages: Sequence[Outage], pages: Iterable[tuple[str, float]]) -> Iterator[str]:
@@ -116,6 +128,14 @@ def _pages(requests: Iterable[tuple[str, Mapping[str, Any]]], since: float) -> l
     return [(_describe(alert["labels"]), started) for alert, started in starts if started >= since]
 
 
+def _print_alert_history(book: Book, since: float) -> None:
+    """Print what Prometheus has recorded about an outage, because its data is removed with the lab."""
+    with prometheus(book) as client:
+        for query in ('ALERTS{severity=~"page|silence"}', "swarmbook_member_peer_down_seconds"):
+            for series in client.query_range(query, time.time() - since, 5):
+                print(series.labels, *(f"{_clock(at)}={value:g}" for at, value in series.points), flush=True)
+
+
 def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Iterator[str]:
     """Alternate between plain load and drills, and yield each problem."""
     rng, started = random.Random(seed), time.time()
@@ -132,12 +152,15 @@ def _soak(params: Path, requests: list[Any], minutes: float, seed: int) -> Itera
             usage.append(_resource_usage(book))
             if (start := time.time()) > started + 60 * minutes:
                 break
-            result = run_drill(book, rng.choice(single_faults), rng.getrandbits(16), lambda _: None).result
+            drill = run_drill(book, rng.choice(single_faults), rng.getrandbits(16), lambda _: None)
+            result = drill.result
             if result.unhealed and result.fault in _FULL_DISK_FAULTS:
                 _restart_stopped_managers(book)
                 result = replace(result, unhealed="")
-        outages.append(Outage(result.fault, start, time.time(), result.whole_s or 0))
-        print(f"{_clock(start)} to {_clock(time.time())}: {result}", flush=True)
+            outages.append(outage := Outage(result.fault, start, time.time(), longest_outage(drill.samples)))
+            print(f"{_clock(start)} to {_clock(outage.end)}: down {outage.member_down_s:.0f} s; {result}", flush=True)
+            if any(paging_problems([outage], _pages(requests, start))):
+                _print_alert_history(book, start)
         failed = (f"{check.name}: {check.seen}" for check in result_checks(result) if not check.ok)
         yield from (f"{result.fault}, seed {result.seed}: {each}" for each in (*result.wrong, *failed))
     pages = _pages(requests, started)

@@ -29,12 +29,9 @@ class PeerOutages:
             time.sleep(_INTERVAL_S)
 
     def update(self, reports: Iterable[Report], now: float) -> None:
-        """Record which members serve at the time ``now``.
-
-        An outage ends only when the member is Synced again. Becoming a donor or taking a backup does not start one.
-        """
+        """Record which members serve at the time ``now``. A donor does, but a member that is catching up does not."""
         primary = (report for report in reports if report.state is State.PRIMARY)
-        serving = {report.name for report in primary if report.synced or report.name not in self._down_since}
+        serving = {report.name for report in primary if report.synced or report.donor}
         self._down_since = {name: self._down_since.get(name, now) for name in self._down_s if name not in serving}
         self._down_s = {name: now - self._down_since.get(name, now) for name in {*self._down_s, *serving}}
 

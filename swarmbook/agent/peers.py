@@ -74,6 +74,7 @@ def read_report(address: str, answer: bytes) -> Report | None:
             synced=body.get("reader") is True,
             writer=bool(body.get("writer") or body.get("leaving")),
             address=address,
+            donor=body.get("state") == "Donor/Desynced",
         )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return None

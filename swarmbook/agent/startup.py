@@ -68,6 +68,7 @@ class Report:
         changing: Its group is agreeing on a new membership.
         writer: It is the writer, or is handing over.
         address: Its address on the overlay network.
+        donor: It is sending a state transfer, or is desynced for a backup.
     """
 
     name: str
@@ -81,6 +82,7 @@ class Report:
     synced: bool = False
     writer: bool = False
     address: str = ""
+    donor: bool = False
 
 
 @dataclass(frozen=True)

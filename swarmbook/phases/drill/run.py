@@ -7,7 +7,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from swarmbook.agent.evs_timeouts import LONG_TIMEOUTS
 from swarmbook.base.errors import SwarmbookError, WaitTimeout
@@ -183,11 +183,13 @@ class DrillResult:
         result: The measurements.
         workload: The workload's results.
         checks: The acknowledged commits, checked on every member.
+        samples: The states of each node's member during the drill.
     """
 
     result: Result
     workload: WorkloadResult
     checks: CheckTable
+    samples: Mapping[str, Sequence[Sample]] = field(default_factory=dict)
 
 
 def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters], None]) -> DrillResult:
@@ -281,7 +283,7 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, longest_writer_overlap(ran.counters.commits),
         not checks.failed, tuple(wrong), "; ".join(not_done), unhealed,
     )  # fmt: skip
-    return DrillResult(result, ran, checks)
+    return DrillResult(result, ran, checks, observed)
 
 
 def _describe_latest(samples: Mapping[str, Sequence[Sample]]) -> str:
