@@ -45,8 +45,8 @@ from swarmbook.ssh.commands import sh
 from tools.lab import interrupt, new_lab
 
 _ALERT_DELAY_S = 30
-#: Seconds that Prometheus may need to notice a change: two scrapes and two evaluations.
-_DETECTION_S = 20
+#: Seconds that monitoring may need to report a change: two scrapes, two evaluations and Alertmanager's grouping.
+_DETECTION_S = 25
 #: Seconds of load between two faults.
 _FAULT_INTERVAL_S = 90
 _MAX_GROWTH = 0.1

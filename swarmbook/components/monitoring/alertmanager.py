@@ -89,7 +89,9 @@ def alertmanager_yml(book: Book) -> str:
     }  # fmt: skip
     settings = {
         "route": {
-            "receiver": "team", "group_by": ["alertname"], "group_wait": "5s", "group_interval": "1m",
+            # An alert that joins an existing group waits for group_interval, and is never sent if it ends before that.
+            # A group exists for 15 minutes after its last alert, because Prometheus repeats resolved alerts.
+            "receiver": "team", "group_by": ["alertname"], "group_wait": "5s", "group_interval": "5s",
             "repeat_interval": "4h", "routes": [*tests, heartbeat, {"matchers": ["severity=silence"], "receiver": "nobody"}],
         },
         "inhibit_rules": [

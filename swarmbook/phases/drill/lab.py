@@ -181,9 +181,8 @@ class DrillLab:
         require("the data is on the lab machine's second disk", bool(mount))
         return mount.strip()
 
-    @contextmanager
-    def full_disk(self, node: str) -> Iterator[None]:
-        """Fill the disk that holds a member's data, to the last byte."""
+    def fill_disk(self, node: str, seconds: int) -> None:
+        """Fill the disk that holds a member's data to the last byte, and keep it full even if files are deleted."""
         self.data_disk(node)
         script = sh(
             """mkdir -p @{folder} && n=0
@@ -191,13 +190,15 @@ for size in @{sizes}; do
   while n=$((n + 1)); fallocate -l "$size" @{folder}/$n 2>/dev/null; do :; done
   rm -f @{folder}/$n
 done
-for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folder}/rest | grep -q 'No space'; done""",
+for pass in 1 2; do sync -f @{folder}; LC_ALL=C cat /dev/urandom 2>&1 >> @{folder}/rest | grep -q 'No space'; done || exit
+end=$(($(date +%s) + @{seconds}))
+while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest; sleep 0.5; done""",
+            seconds=seconds,
             folder=self._filler_folder,
             sizes=[f"{2**power}M" for power in range(16, -1, -1)],
         )
         try:
             self.run(node, script)
-            yield
         finally:
             self.run(node, sh("rm -rf @{folder}", folder=self._filler_folder))
 

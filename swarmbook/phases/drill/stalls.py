@@ -132,8 +132,7 @@ def make_writer_inconsistent(lab: DrillLab) -> list[str]:
 def fill_disk(role: str, lab: DrillLab) -> list[str]:
     """Fill the data disk of the ``writer`` or of a ``reader``."""
     node = lab.writer if role == "writer" else lab.other
-    with lab.full_disk(node):
-        lab.sleep(_FAULT_DURATION_S)
+    lab.fill_disk(node, _FAULT_DURATION_S)
     return [node]
 
 
