@@ -40,7 +40,7 @@ def required_metrics(params: Params) -> dict[str, int]:
     )  # fmt: skip
     of_members = (
         "mysql_up", "mysql_global_status_wsrep_flow_control_paused_ns", "mysql_global_variables_read_only",
-        "swarmbook_member_primary", "swarmbook_member_writer", "swarmbook_member_term",
+        "swarmbook_member_primary", "swarmbook_member_synced", "swarmbook_member_writer", "swarmbook_member_term",
         "swarmbook_member_diverged_datadirs", "swarmbook_member_connections_exhausted", "swarmbook_member_evicted",
         'swarmbook_certificate_end_seconds{job="member"}',
     )  # fmt: skip

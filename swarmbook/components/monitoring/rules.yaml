@@ -41,6 +41,15 @@ groups:
           what: "{{ $labels.peer }} has not served for {{ $value }} seconds."
           next: "swarmbook status PARAMS"
 
+      # GaleraMemberDown ignores donors. A backup or state transfer may take long, but a forgotten lock or wsrep_desync never ends.
+      - alert: GaleraMemberDesynced
+        expr: swarmbook_member_synced == 0 and swarmbook_member_primary == 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          what: "{{ $labels.member }} has not been Synced for an hour, and gets no new clients."
+          next: "swarmbook status PARAMS; then: swarmbook logs PARAMS {{ $labels.node }}"
+
       # A member without quorum answers no query. If no member is Primary, no one can write: see the full outage in the docs.
       - alert: GaleraNotPrimary
         expr: swarmbook_member_primary == 0

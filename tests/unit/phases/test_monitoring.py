@@ -77,7 +77,9 @@ def test_each_alert_has_a_test_case_and_a_next_command() -> None:
         assert f"alertname: {rule['alert']}\n        exp_alerts" in cases, f"no case in which {rule['alert']} fires"
         assert re.search(r"\bswarmbook [a-z]+", rule["annotations"]["next"]), rule["alert"]
         assert rule["labels"]["severity"] in ("page", "ticket")
-        assert rule.get("for", "30s") == ("1d" if rule["alert"] == "TestRestoreOverdue" else "30s")
+        assert rule.get("for", "30s") == {"TestRestoreOverdue": "1d", "GaleraMemberDesynced": "1h"}.get(
+            rule["alert"], "30s"
+        )
 
 
 def test_the_alert_thresholds_come_from_the_parameters() -> None:

@@ -5,6 +5,7 @@ import json
 import os
 import socket
 import subprocess
+from datetime import datetime, timedelta, timezone
 from types import SimpleNamespace
 
 import pytest
@@ -62,8 +63,8 @@ def alertmanager(tmp_path, open_book, monkeypatch, ca):
     return start
 
 
-def fire(at, name, severity="page"):
-    labels = [f"alertname={name}", f"severity={severity}"]
+def fire(at, name, *arguments):
+    labels = [f"alertname={name}", "severity=page", *arguments]
     subprocess.run(["amtool", f"--alertmanager.url=http://{at}", "alert", "add", *labels], check=True)
 
 
@@ -77,6 +78,22 @@ def test_alerts_reach_servers_with_a_private_ca(alertmanager, ca, port):
         fire(at, "Example")
         until(lambda: mail.received and hook.received)
         assert "Example" in mail.received[0]["Subject"] and hook.received[0][0] == "/a@b/c%2Fd"
+
+
+def test_a_brief_alert_is_sent_although_its_group_has_just_been_notified(tmp_path, open_book):
+    def firing():
+        alerts = (alert for _, body in hook.received for alert in body["alerts"])
+        return {alert["labels"]["node"] for alert in alerts if alert["status"] == "firing"}
+
+    command = ["prometheus-alertmanager", f"--config.file={tmp_path}/am.yml", f"--storage.path={tmp_path}/am"]
+    with webhook_server(LOOPBACK) as hook:
+        (tmp_path / "am.yml").write_text(alertmanager_yml(open_book("24", alert_webhook=f"http://{hook.at}/")))
+        with listening([*command, "--cluster.listen-address="], "--web.listen-address", tmp_path) as at:
+            fire(at, "TargetDown", "node=sw1")
+            assert until(firing) == {"sw1"}
+            fire(at, "TargetDown", "node=sw2", f"--end={datetime.now(timezone.utc) + timedelta(seconds=30):%FT%TZ}")
+            until(lambda: len(hook.received) > 1)
+            assert firing() == {"sw1", "sw2"}
 
 
 def prometheus(folder, at, params, exporter=""):
