@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections import Counter
 from dataclasses import dataclass
 
 from swarmbook.agent.paths import DATA, RUN, SERVER_STATUS
@@ -18,12 +19,15 @@ from swarmbook.ssh.probe import Facts, Probe, number
 #: The data size excludes the logs and the write-set cache, which an SST does not copy.
 _MEASURE_TASKS = sh(
     "echo size $(du -sb --exclude=.sst --exclude='binlog.*' --exclude=galera.cache --exclude=ib_logfile0 @{data}); "
-    "echo received $(du -sb @{data}/.sst); echo upgraded $(grep -c OK @{upgrade_log}); grep '\"progress\"' @{status}",
+    "echo received $(du -sb @{data}/.sst); echo upgraded $(grep -c OK @{upgrade_log}); grep '\"progress\"' @{status}; "
+    "echo tables $(find @{data} -maxdepth 2 -name '*.frm' | wc -l)",
     data=str(DATA),
     upgrade_log=str(RUN / "upgrade.log"),
     status=str(SERVER_STATUS),
 )
-_GALERA_PROGRESS = re.compile(r'"from": (\d+), "to": (\d+), "total": (\d{1,19}), "done": (\d{1,19})')
+_GALERA_PROGRESS = re.compile(r'"from": ([013]), "to": \d+, "total": (\d{1,19}), "done": (\d{1,19})')
+#: The name and unit of the task that Galera reports in each of its states.
+_GALERA_TASKS = {"0": ("scan of the write-set cache", "MB"), "1": ("IST", "events"), "3": ("catch-up", "events")}
 
 
 @dataclass(frozen=True)
@@ -56,11 +60,12 @@ def tasks_probe(service: str) -> Probe[MemberTasks]:
 
 def _parse_tasks(facts: Facts) -> MemberTasks:
     text = "\n".join(facts["tasks"])
-    counts = {name: number(value) for name, value in re.findall(r"^(size|received|upgraded) (\d+)", text, re.MULTILINE)}
-    tasks = [Task("SST", counts.get("received", 0)), Task("upgrade", counts.get("upgraded", 0), unit="tables")]
+    counts = Counter({name: number(value) for name, value in re.findall(r"^([a-z]+) (\d+)", text, re.MULTILINE)})
+    tasks = [Task("SST", counts["received"]), Task("upgrade", counts["upgraded"], counts["tables"], "tables")]
     if found := _GALERA_PROGRESS.search(text):
-        tasks.append(Task(f"catching up (stage {found[1][:2]})", int(found[4]), int(found[3]), "events"))
-    return MemberTasks(counts.get("size", 0), tuple(task for task in tasks if task.done))
+        name, unit = _GALERA_TASKS[found[1]]
+        tasks.append(Task(name, int(found[3]), int(found[2]), unit))
+    return MemberTasks(counts["size"], tuple(task for task in tasks if task.done))
 
 
 class TransferProgress:

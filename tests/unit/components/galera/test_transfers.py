@@ -2,6 +2,8 @@
 
 from types import SimpleNamespace
 
+import pytest
+
 from swarmbook.components.galera import transfers
 from swarmbook.components.galera.transfers import MemberTasks, Task, TransferProgress
 from swarmbook.params import Params
@@ -18,3 +20,22 @@ def test_a_restarted_transfer_shows_progress_only_after_it_exceeds_its_earlier_s
     reports = [progress() for _ in range(7)]
     assert [bool(report) for report in reports] == [False, True, True, False, False, False, True]
     assert all(value in reports[2] for value in ("sw2", "200", "1,000 MB", "80 s"))
+
+
+@pytest.mark.parametrize(
+    ("upgraded", "galera", "tasks"),
+    [
+        (130, (-1, -1, -1, -1), [(130, 733, "tables")]),
+        ("", (0, 0, 134217752, 71306216), [(71306216, 134217752, "MB")]),
+        ("", (1, 3, 1869, 1504), [(1504, 1869, "events")]),
+        ("", (3, 4, 84, 32), [(32, 84, "events")]),
+        ("", (-1, -1, 0, 0), []),
+    ],
+    ids=["upgrade", "cache scan", "IST", "catch-up", "idle"],
+)
+def test_each_task_has_its_total_and_unit(upgraded, galera, tasks):
+    progress = '"progress": {{ "from": {}, "to": {}, "total": {}, "done": {}, "undefined": -1 }}'.format(*galera)
+    found = transfers._parse_tasks(
+        {"tasks": ["size 99 /data", "received", f"upgraded {upgraded}", progress, "tables 733"]}
+    )
+    assert [(task.done, task.total, task.unit) for task in found.tasks] == tasks
