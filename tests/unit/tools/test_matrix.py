@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -21,9 +22,11 @@ def all_rows():
 
 @pytest.mark.long
 def test_every_pair_of_values_occurs_in_a_row(all_rows) -> None:
-    assert 20 < len(all_rows) < 250
     all_values = values()
     assert len(all_values) > 30
+    # The two parameters with the most values determine the smallest possible number of rows.
+    minimum = math.prod(sorted(map(len, all_values.values()))[-2:])
+    assert minimum <= len(all_rows) < 2 * minimum
     plain = {name: choices for name, choices in all_values.items() if name in Params.model_fields}
     covered = {
         (one, repr(row[one]), other, repr(row[other]))
