@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import select
 import subprocess
@@ -87,6 +88,13 @@ class Client:
                 if text.startswith(("ERROR 20", "ERROR 1045", "ERROR 1040")):
                     raise ServerError(text[:200])
                 yield text.split("\t")
+
+    def disconnect(self) -> None:
+        """End an idle session normally, so that the server logs no aborted connection."""
+        if self._client is not None:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._client.communicate(timeout=1)
+        self.close()
 
     def close(self) -> None:
         """Kill the client, even during a query."""

@@ -104,7 +104,7 @@ def _record_forever(clock_is_trusted: Callable[[], bool]) -> None:
         # If the server is unresponsive or the disk is full, rely on the other members' samples for this second.
         with contextlib.suppress(ServerError, OSError):
             if not sample(server, index, clock_is_trusted):
-                server.close()
+                server.disconnect()
                 time.sleep(_UNLOGGED_INTERVAL_S)
 
 

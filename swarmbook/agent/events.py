@@ -134,7 +134,7 @@ class Events:
             ):
                 if row[0].startswith("ERROR"):
                     self._log(f"the event {bytes.fromhex(event.name).decode()!r} was not restored: {row[0]}")
-        self._server.close()
+        self._server.disconnect()
 
     def start_scheduler(self) -> None:
         """Start the event scheduler."""
