@@ -54,6 +54,8 @@ def test_the_cluster_is_healthy_and_reachable(lab: Lab) -> None:
     rows = lab.book("status", "--json").expect(0).json
     assert [(row["node"], row["galera"]) for row in rows] == [(node, "Synced, Primary") for node in NODES]
     assert lab.ssh("sw1", "hostname").expect(0).out.strip() == "sw1"
+    log = lab.machine("sw2").sh("docker logs $(docker ps -q --filter name=galera_sw2)")
+    assert not re.findall(r"Aborted connection .* user: 'mysql'", log)
 
 
 def test_a_second_make_run_changes_nothing(lab: Lab) -> None:
@@ -127,6 +129,7 @@ def test_image_contents_are_listed_by_size(lab: Lab) -> None:
 def test_make_destroy_leaves_nothing(lab: Lab) -> None:
     built(lab)
     assert len(lab.leftovers()) == 2 * len(NODES) + 1
+    assert lab.machine(NODES[0]).sh("docker pause $(docker ps -q --filter name=consul_)")
     lab.make("destroy").expect(0, *NODES)
     assert lab.leftovers() == [] and not lab.folder.exists()
     lab.mark_unbuilt()

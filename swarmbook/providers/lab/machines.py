@@ -20,6 +20,8 @@ from swarmbook.providers.lab.guests import CloudGuest
 from swarmbook.providers.lab.privileges import fallback_privileges, machine_privileges
 
 CLUSTER_LABEL = "swarmbook.cluster"
+#: With cgroup v1, a machine cannot be killed while one of its containers is paused.
+_UNPAUSE = "pgrep -x dockerd && timeout 5 docker ps -qf status=paused | xargs -r timeout 5 docker unpause"
 _NODE_LABEL = "swarmbook.node"
 _FOLDER_LABEL = "swarmbook.folder"
 _ADDRESS_LABEL = "swarmbook.address"
@@ -333,7 +335,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
         if machine.state is MachineState.RUNNING:
             # Mark the loop device for autoclear, so that the kernel detaches it after the last unmount. If that fails,
             # or a boot attaches the device again, _detach() cleans up.
-            self._containers.run(machine.id, ["lab-machine", "detach"])
+            self._containers.run(machine.id, ["sh", "-c", f"lab-machine detach; {_UNPAUSE}"])
         self._containers.remove(machine.id, volumes=True)
 
     def _remove_disks(self, image: str | None, *labels: str) -> list[str]:
