@@ -92,6 +92,13 @@ def query_prometheus(lab: Lab, code: str, **changes: Any) -> Any:
     return lab.call([sys.executable, "-c", script, lab.file(**changes)]).expect(0).json
 
 
+def wait_until_scraped(lab: Lab) -> None:
+    """Wait until all targets are up. On a busy computer, a single scrape can exceed its timeout of 2 s."""
+    expected = [[job, node, "up"] for job in ("consul", "member", "mysqld", "node") for node in NODES]
+    targets = "sorted((t.job, t.node, t.health) for t in asked.targets())"
+    until(lambda: query_prometheus(lab, targets) == expected, pause=2, why=lambda: str(query_prometheus(lab, targets)))
+
+
 def kill_member(lab: Lab, node: str) -> None:
     """Kill a member, and keep the swarm from starting it again."""
     manager = next(each for each in NODES if each != node)
@@ -120,10 +127,7 @@ def test_monitoring_works_end_to_end(lab: Lab) -> None:
     """Covers the targets, the dashboard, the metrics, one alert, the open ports and the secrets."""
     output = lab.ensure_built().output
     assert "24 watch" in output
-    targets = query_prometheus(lab, "[(t.job, t.node, t.health) for t in asked.targets()]")
-    assert sorted(map(tuple, targets)) == sorted(
-        (job, node, "up") for job in ("consul", "member", "mysqld", "node") for node in NODES
-    )
+    wait_until_scraped(lab)
     missing = "[each.labels for each in asked.query('swarmbook:nodes_without_metric > 0')]"
     until(lambda: not query_prometheus(lab, missing), pause=2, why=lambda: str(query_prometheus(lab, missing)))
     # A second run changes nothing.
@@ -188,8 +192,7 @@ def test_the_exporters_password_is_rotated(lab: Lab) -> None:
     before, hash_before = password_file.read_text("utf-8"), sql(lab, NODES[0], HASH)
     lab.book("rotate", "watch-password").expect(0)
     assert password_file.read_text("utf-8") != before and sql(lab, NODES[0], HASH) != hash_before
-    targets = query_prometheus(lab, "[(t.node, t.health) for t in asked.targets() if t.job == 'mysqld']")
-    assert sorted(map(tuple, targets)) == [(node, "up") for node in NODES]
+    wait_until_scraped(lab)
     services = lab.machine(NODES[0]).sh("docker service inspect --format '{{json .Spec}}' galera-watch_mysqld-exporter")
     lab.book("run", "--only", "24").expect(0)
     assert {chapter["changes"] for chapter in lab.summary()["chapters"]} == {0}
