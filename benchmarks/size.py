@@ -48,9 +48,10 @@ _TABLES_PER_CALL = 500
 _THROTTLE = """set -e; member=$(docker ps -qf @{name}); network="nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $member)"
 bytes=$(docker exec $member du -sb --exclude='binlog.*' --exclude=galera.cache --exclude='ib[_t]*' /var/lib/galera/data | cut -f 1)
 for device in $(docker exec $member ls /sys/class/net | grep eth); do
-  $network tc qdisc replace dev $device root handle 1: htb
-  $network tc class replace dev $device parent 1: classid 1:1 htb rate $((bytes / @{seconds}))bps
-  $network tc filter add dev $device parent 1: protocol ip u32 match ip dport 4444 0xffff flowid 1:1
+  $network tc qdisc del dev $device root 2> /dev/null || :
+  $network tc qdisc add dev $device root handle 1: htb
+  $network tc class add dev $device parent 1: classid 1:1 htb rate $((bytes / @{seconds}))bps
+  $network tc filter add dev $device parent 1: protocol ip u32 match ip dport @{port} 0xffff flowid 1:1
 done"""
 #: Seconds and peak memory on the control host in MiB, by operation.
 Figures = dict[str, tuple[float, float]]
@@ -197,9 +198,12 @@ def _connections(lab: Lab, scale: float) -> Iterator[Figures]:
         yield _operations(lab, "app.data0")
 
 
-def throttle_command(node: str, duration_s: float) -> Script:
-    """Build the command that makes an SST from a node's member last about this long, until the member restarts."""
-    return sh(_THROTTLE, name=f"name=galera_{node}", seconds=round(duration_s))
+def throttle_command(node: str, duration_s: float, port: int = 4444) -> Script:
+    """Build the command that limits a member's traffic to a port, so that sending its data takes about this long.
+
+    The default port is that of an SST. The limit lasts until the member restarts.
+    """
+    return sh(_THROTTLE, name=f"name=galera_{node}", seconds=round(duration_s), port=port)
 
 
 def _throttled_transfer(scale: float) -> None:

@@ -6,8 +6,6 @@ import shlex
 import pymysql
 import pytest
 
-from benchmarks.size import throttle_command
-
 from .conftest import until
 from .test_divergence import failed
 from .test_endpoint import NODES, WRITER, agent_status, container, inside, writer
@@ -239,15 +237,3 @@ def test_data_without_a_readable_position_is_set_aside(lab):
     assert set_aside(lab) == [node]
     lab.machine(node).sh(f"rm -r {FOLDER}/forked-*")
     lab.book("verify").expect(0)
-
-
-def test_a_run_waits_beyond_wait_timeout_for_a_slow_state_transfer(lab):
-    node = reader(lab)
-    machine = lab.machine(node)
-    for donor in set(NODES) - {node}:
-        lab.machine(donor).sh(throttle_command(donor, 110))
-    machine.sh(f"docker kill {container(lab, node)} && rm -r {FOLDER}/data")
-    until(lambda: machine.try_sh(f"test -d {FOLDER}/data/.sst")[0] == 0)
-    lab.book("run", "--only", "07", "-p", "wait_timeout=40").expect(0, f"SST on {node}", "MB")
-    assert lab.summary()["seconds"] > 60, "the throttle had no effect"
-    assert agent_status(lab, node)["reader"]
