@@ -27,6 +27,8 @@ from swarmbook.runner.watchdog import Watchdog, poll_periodically
 
 AUTOSAVE_S = 2.0
 _TICK_S = 1.0
+#: Cells with these tags change nothing, so only the autosave or the next cell saves their status and output.
+_READ_ONLY_TAGS = frozenset({"parameters", "injected-parameters", "inspect", "explore"})
 
 
 class Listener(Protocol):
@@ -164,6 +166,12 @@ class Execution:
         if self.path is not None:
             save_notebook(self.nb, self.path, compact=self.nb.metadata.papermill["status"] == RUNNING)
 
+    def save_status(self, cell: Any) -> None:
+        """Save the notebook after a cell's status has changed."""
+        self.unsaved = True
+        if _READ_ONLY_TAGS.isdisjoint(cell.metadata.get("tags", [])):
+            self.save()
+
     def stream_mask(self, name: str) -> StreamMask:
         """Return the filter that masks secrets in the current cell's standard output or error."""
         return self.stream_masks.setdefault(name, StreamMask())
@@ -273,13 +281,13 @@ class Execution:
                 continue
             self.current_index = index
             cell.metadata.papermill.update(status=RUNNING, exception=False)
-            self.save()
+            self.save_status(cell)
             self.notify("cell_started", cell, index, total)
             status = await self.run_code_cell(index, cell, since)
             self.set_status(cell, status, since)
             self.current_index = None
             try:
-                self.save()
+                self.save_status(cell)
             finally:
                 self.notify("cell_finished", cell, index, total, status, cell.metadata.papermill["duration"])
             if status != COMPLETED or self.exited:

@@ -286,6 +286,20 @@ def test_a_running_notebook_is_autosaved_even_if_its_listener_raises_errors(
     assert book.statuses(out, "a") == ["completed", "completed"]
 
 
+def test_a_read_only_cell_is_saved_before_the_next_step_starts(book: Any, tmp_path: Path) -> None:
+    out, seen = tmp_path / "out.ipynb", []
+
+    class Listener:
+        def cell_started(self, cell: Any, index: int, total: int) -> None:
+            seen.append([each.metadata.papermill.status for each in nbformat.read(out, as_version=4).cells])
+
+    nb = nbformat.read(path := book.notebook("a", "1", "2"), as_version=4)
+    nb.cells[0].metadata.tags = ["explore"]
+    nbformat.write(nb, path)
+    run(path, out, listener=Listener())
+    assert seen == [["pending", "pending"], ["completed", "running"]]
+
+
 def test_papermill_accepts_a_relative_path_inside_a_running_event_loop(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
