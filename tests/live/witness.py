@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -33,7 +34,8 @@ def attach_logs(item: pytest.Item, report: pytest.TestReport) -> None:
     LOG_FOLDER.mkdir(parents=True, exist_ok=True)
     # Save the failure now, because with several workers pytest prints it only after the last test.
     _file(item.name, "failure").write_text(report.longreprtext)
-    for lab in getattr(item, "funcargs", {}).values():
+    for fixture in getattr(item, "funcargs", {}).values():
+        lab = fixture.lab if isinstance(fixture, SimpleNamespace) and hasattr(fixture, "lab") else fixture
         if isinstance(lab, Lab) and _COLLECTIONS.setdefault(lab.name, 0) < _MAX_COLLECTIONS:
             _COLLECTIONS[lab.name] += 1
             report.sections.append((f"the machines of {lab.name}", _collect_logs(lab, item.name)))

@@ -82,7 +82,7 @@ class Writer:
                         continue
                     failed.append(f"{node}: {error}")
             else:
-                self.lost_twice.append("; ".join(failed))
+                self.lost_twice.append(f"{time.strftime('%T', time.gmtime())}Z {'; '.join(failed)}")
 
     def __enter__(self) -> Writer:
         self._thread.start()
