@@ -17,7 +17,9 @@ def test_a_restarted_transfer_shows_progress_only_after_it_exceeds_its_earlier_s
         return {"sw1": MemberTasks(10**9), "sw2": MemberTasks(0, (Task("SST", next(received) * 10**6),))}
 
     monkeypatch.setattr(transfers, "time", SimpleNamespace(monotonic=lambda: next(clock)))
-    progress = TransferProgress(SimpleNamespace(params=Params(), fleet=SimpleNamespace(each=each, hosts=["sw1", "sw2"])))
+    progress = TransferProgress(
+        SimpleNamespace(params=Params(), fleet=SimpleNamespace(each=each, hosts=["sw1", "sw2"]))
+    )
     reports = [progress() for _ in range(7)]
     assert [bool(report) for report in reports] == [False, True, True, False, False, False, True]
     assert all(value in reports[2] for value in ("sw2", "200", "1,000 MB", "80 s"))
