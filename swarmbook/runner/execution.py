@@ -27,8 +27,8 @@ from swarmbook.runner.watchdog import Watchdog, poll_periodically
 
 AUTOSAVE_S = 2.0
 _TICK_S = 1.0
-#: Cells with these tags change nothing, so only the autosave or the next cell saves their status and output.
-_READ_ONLY_TAGS = frozenset({"parameters", "injected-parameters", "inspect", "explore"})
+#: The tags of the cells that change nothing. Their status and output are saved by the autosave, or with a later cell.
+_READ_ONLY_TAGS = ({"parameters"}, {"injected-parameters"}, {"bootstrap", "inspect"}, {"bootstrap", "explore"})
 
 
 class Listener(Protocol):
@@ -167,9 +167,9 @@ class Execution:
             save_notebook(self.nb, self.path, compact=self.nb.metadata.papermill["status"] == RUNNING)
 
     def save_status(self, cell: Any) -> None:
-        """Save the notebook after a cell's status has changed."""
+        """Save the notebook after a cell's status has changed, unless the cell is read-only."""
         self.unsaved = True
-        if _READ_ONLY_TAGS.isdisjoint(cell.metadata.get("tags", [])):
+        if set(cell.metadata.get("tags", [])) not in _READ_ONLY_TAGS:
             self.save()
 
     def stream_mask(self, name: str) -> StreamMask:

@@ -286,7 +286,8 @@ def test_a_running_notebook_is_autosaved_even_if_its_listener_raises_errors(
     assert book.statuses(out, "a") == ["completed", "completed"]
 
 
-def test_a_read_only_cell_is_saved_before_the_next_step_starts(book: Any, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("tags", "status"), [(["bootstrap", "explore"], "pending"), (["explore"], "running")])
+def test_only_a_read_only_cell_starts_without_a_save(book: Any, tmp_path: Path, tags: list[str], status: str) -> None:
     out, seen = tmp_path / "out.ipynb", []
 
     class Listener:
@@ -294,10 +295,10 @@ def test_a_read_only_cell_is_saved_before_the_next_step_starts(book: Any, tmp_pa
             seen.append([each.metadata.papermill.status for each in nbformat.read(out, as_version=4).cells])
 
     nb = nbformat.read(path := book.notebook("a", "1", "2"), as_version=4)
-    nb.cells[0].metadata.tags = ["explore"]
+    nb.cells[0].metadata.tags = tags
     nbformat.write(nb, path)
     run(path, out, listener=Listener())
-    assert seen == [["pending", "pending"], ["completed", "running"]]
+    assert seen == [[status, "pending"], ["completed", "running"]]
 
 
 def test_papermill_accepts_a_relative_path_inside_a_running_event_loop(
