@@ -42,6 +42,7 @@ from swarmbook.testing.errors import raises
 from .conftest import Done, Lab, until
 from .strangers import count_injected_pings, dns_answers, reachable_ports
 
+pytestmark = pytest.mark.long
 NODES = ["a1", "a2", "a3"]
 SQL = 3308
 #: Seconds without a response or a TLS alert, after which the server is assumed to have accepted the client.
@@ -445,7 +446,6 @@ SECRETS = (
 _SWARM = "for role in worker manager; do docker swarm join-token -q $role; done; docker swarm ca | sha256sum"
 
 
-@pytest.mark.long
 def test_rotation_revokes_old_credentials_without_downtime(lab: Lab, stolen: dict[str, Leaf], tmp_path: Path) -> None:
     lab.machine("a1").sh(
         f"docker exec {member(lab, 'a1')} mariadb app -e 'CREATE TABLE kept (id INT PRIMARY KEY); INSERT INTO kept VALUES (1)'"
@@ -644,7 +644,6 @@ def single_node(make_lab: Callable[..., Lab]) -> Lab:
     )
 
 
-@pytest.mark.long
 def test_existing_mounts_and_swarms_are_refused_and_left_unchanged(single_node: Lab) -> None:
     """Covers an fstab entry for Docker's directory, a file system mounted there, and an existing swarm."""
     single_node.book("run", "--to", "01").expect(0)
@@ -669,7 +668,6 @@ def test_existing_mounts_and_swarms_are_refused_and_left_unchanged(single_node: 
     machine.sh("docker swarm leave --force && systemctl stop docker docker.socket && rm -rf /var/lib/docker/*")
 
 
-@pytest.mark.long
 def test_destroy_removes_only_what_swarmbook_created(single_node: Lab) -> None:
     single_node.book("run", "--to", "01").expect(0)
     machine = single_node.machine("d1")
@@ -719,7 +717,6 @@ def test_destroy_removes_only_what_swarmbook_created(single_node: Lab) -> None:
     )
 
 
-@pytest.mark.long
 def test_destroy_refuses_to_delete_across_a_mount_point(single_node: Lab) -> None:
     machine = single_node.machine("d1")
     machine.sh("rm -rf /var/lib/docker/* /var/lib/containerd/*")

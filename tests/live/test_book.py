@@ -33,6 +33,7 @@ from swarmbook.state.cluster import Cluster
 
 from .conftest import ADMIN, COMMAND_S, Lab, Watch, program, until
 
+pytestmark = pytest.mark.long
 NODES = ["sw1", "sw2", "sw3"]
 PHASE_NUMBERS = ["01", "02", "03", "04", "05", "06", "07", "08"]
 STEP = "application/vnd.swarmbook.step+json"
@@ -344,7 +345,6 @@ def test_verify_changes_nothing_and_prints_one_line_with_the_quiet_option(lab: L
         assert line.count("\n") == 1, line
 
 
-@pytest.mark.long
 def test_the_on_change_option_reports_a_failure_and_its_recovery_once_each(lab: Lab) -> None:
     """Pausing a swarm node fails notebook 05, but not 08. The hook runs only when the result changes."""
     lab.ensure_built()
@@ -546,7 +546,6 @@ def test_the_server_certificate_is_not_signed_by_a_public_ca(lab: Lab) -> None:
         pymysql.connect(host=host, port=int(port), user="root", password="", ssl=ssl.create_default_context())
 
 
-@pytest.mark.long
 def test_a_removed_administrator_cannot_log_in(lab: Lab) -> None:
     lab.ensure_built()
     assert ask(lab, "sw2", "SELECT 1") == [(1,)]
@@ -600,7 +599,6 @@ def test_jupyter_execute_runs_an_edited_notebook(lab: Lab) -> None:
 # -- failures ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.long
 def test_a_killed_member_rejoins_without_a_bootstrap(lab: Lab) -> None:
     """The killed member is the one that bootstrapped the cluster. It must not start a second cluster."""
     lab.ensure_built()
@@ -634,7 +632,6 @@ def test_a_killed_member_rejoins_without_a_bootstrap(lab: Lab) -> None:
     assert before.split()[:2] == ["bootstrap.used", "bootstrapped"], before
 
 
-@pytest.mark.long
 def test_custom_settings_are_validated_and_then_rolled_out(lab: Lab) -> None:
     lab.ensure_built()
     lab.book("run", "--from", "07", mariadb_settings=["max_conections=77"]).refused(
@@ -649,7 +646,6 @@ def test_custom_settings_are_validated_and_then_rolled_out(lab: Lab) -> None:
     assert ask(lab, "sw1", "SELECT @@innodb_io_capacity") == [(200,)]
 
 
-@pytest.mark.long
 def test_a_setting_that_prevents_startup_is_rolled_back(lab: Lab) -> None:
     """The setting is valid, but does not match the existing data. Only the first member is restarted."""
     lab.ensure_built()
@@ -665,7 +661,6 @@ def test_a_setting_that_prevents_startup_is_rolled_back(lab: Lab) -> None:
 # -- a second database --------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.long
 def test_a_second_cluster_runs_its_init_scripts_once(lab: Lab) -> None:
     """The second cluster runs on two nodes of the same swarm, with its own data and no published port."""
     lab.ensure_built()
@@ -730,7 +725,6 @@ def test_a_second_cluster_runs_its_init_scripts_once(lab: Lab) -> None:
 FOUR_NODES = [*NODES, "sw4"]
 
 
-@pytest.mark.long
 def test_adding_a_node_leaves_the_others_unchanged(lab: Lab) -> None:
     lab.ensure_built()
     before = containers(lab, NODES)
@@ -764,7 +758,6 @@ def availability(lab: Lab, node: str) -> str:
     return lab.machine("sw1").sh(f"docker node inspect --format '{{{{.Spec.Availability}}}}' {select}")
 
 
-@pytest.mark.long
 def test_the_without_option_skips_a_dead_node(lab: Lab) -> None:
     lab.ensure_built()
     if not lab.machine("sw4").exists:
@@ -780,7 +773,6 @@ def test_the_without_option_skips_a_dead_node(lab: Lab) -> None:
     assert availability(lab, "sw4") == "active" and wsrep(lab, "sw1")["cluster_size"] == "4"
 
 
-@pytest.mark.long
 def test_a_manager_with_a_replaced_machine_rejoins_in_one_run(lab: Lab) -> None:
     lab.ensure_built()
     nodes = FOUR_NODES if lab.machine("sw4").exists else NODES

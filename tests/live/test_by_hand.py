@@ -20,7 +20,6 @@ from .kernel import Result, opened
 ROOT = Path(__file__).parents[2]
 NODES = ["sw1", "sw2", "sw3"]
 
-#: CI runs the notebooks in test_browser.py instead.
 pytestmark = pytest.mark.long
 
 

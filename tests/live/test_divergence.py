@@ -18,6 +18,7 @@ from swarmbook.state.cluster import Cluster
 from .conftest import Lab, until
 from .writer import SQL, Writer, ask
 
+pytestmark = pytest.mark.long
 NODES = ["d1", "d2", "d3"]
 MEMBER = "$(docker ps -q --filter name=galera_d)"
 FOLDER = "/var/lib/docker/volumes/galera-data/_data"
@@ -104,7 +105,6 @@ def failed(lab: Lab) -> set[tuple[str, str]]:
     return {(check.host, check.name) for _, check in read_record(lab.runs[-1]).checks if not check.ok}
 
 
-@pytest.mark.long
 def test_deep_verification_raises_no_false_alarm_under_write_load(lab: Lab) -> None:
     lab.ensure_built()
     with Writer(lab, NODES) as writer:
@@ -115,7 +115,6 @@ def test_deep_verification_raises_no_false_alarm_under_write_load(lab: Lab) -> N
     assert not writer.lost_twice
 
 
-@pytest.mark.long
 def test_a_member_that_cannot_apply_a_schema_change_resynchronizes(lab: Lab) -> None:
     lab.ensure_built()
     ask(lab, "d1", "CREATE TABLE altered (id INT PRIMARY KEY)")
@@ -131,7 +130,6 @@ def test_a_member_that_cannot_apply_a_schema_change_resynchronizes(lab: Lab) -> 
     lab.book("verify", "--deep").expect(0)
 
 
-@pytest.mark.long
 def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
     lab.ensure_built()
     only_on(lab, "d3", "CREATE TABLE stray (id INT PRIMARY KEY)")
@@ -145,7 +143,6 @@ def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
     lab.book("verify").expect(0)
 
 
-@pytest.mark.long
 def test_verify_names_a_system_versioned_table_that_is_not_replicated(lab: Lab) -> None:
     lab.ensure_built()
     ask(
@@ -159,7 +156,6 @@ def test_verify_names_a_system_versioned_table_that_is_not_replicated(lab: Lab) 
         ask(lab, "d1", "DROP TABLE versioned")
 
 
-@pytest.mark.long
 def test_a_diverged_data_directory_fails_verify_until_it_is_moved(lab: Lab) -> None:
     lab.ensure_built()
     path = f"{FOLDER}/forked-20261226T102000Z"

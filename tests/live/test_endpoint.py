@@ -304,6 +304,7 @@ def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
                 cursor.execute("DELETE FROM noon")
 
 
+@pytest.mark.long
 def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> None:
     lab.ensure_built()
     first = writer(lab)
@@ -438,6 +439,7 @@ def test_the_kill_drill_passes(lab: Lab) -> None:
     lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
 
 
+@pytest.mark.long
 def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -> None:
     """No other member takes over, because the writer could still commit.
 
@@ -455,6 +457,7 @@ def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -
     assert writer(lab) == first
 
 
+@pytest.mark.long
 def test_destroy_removes_the_endpoint(lab: Lab) -> None:
     lab.ensure_built()
     lab.book("destroy", "--yes").expect(0)

@@ -20,6 +20,7 @@ from swarmbook.record.reader import read_record
 from .conftest import NO_PROFILE, Lab, Running, free_ports, program
 from .strangers import reachable_ports
 
+pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
 
 
@@ -62,7 +63,6 @@ def agent(tmp_path: Path) -> Iterator[Path]:
         process.terminate()
 
 
-@pytest.mark.long
 def test_hosts_from_an_ssh_config_work_with_a_key_in_an_agent(lab: Lab, agent: Path) -> None:
     """One host is reached directly, and is the jump host for the other. The key has a passphrase."""
     # Cancel first, so that the cluster forgets the SSH key that it has already adopted.
@@ -144,7 +144,6 @@ BROKEN_LOGINS = {
 }
 
 
-@pytest.mark.long
 def test_logins_that_cannot_run_commands_are_diagnosed(lab: Lab) -> None:
     h2 = lab.host("h2")
     for do, undo, words in BROKEN_LOGINS.values():
@@ -209,7 +208,6 @@ def test_a_full_run_succeeds_and_is_idempotent(lab: Lab) -> None:
     lab.book("status").expect(0, "Synced, Primary")
 
 
-@pytest.mark.long
 def test_fish_and_tcsh_login_shells_are_supported(lab: Lab) -> None:
     """Each shell prints a greeting. A rerun changes nothing, and files can still be uploaded."""
     lab.book("run").expect(0)  # `make test-long` skips the previous test, which builds the cluster
@@ -232,7 +230,6 @@ def test_fish_and_tcsh_login_shells_are_supported(lab: Lab) -> None:
             lab.host(name).sh("chsh -s /bin/bash deploy")
 
 
-@pytest.mark.long
 def test_an_existing_engine_is_restored_if_it_rejects_the_new_settings(lab: Lab) -> None:
     h1, files = lab.host("h1"), "/etc/docker/daemon.json /etc/systemd/system/docker.service.d/swarmbook.conf"
     h1.sh("cp /etc/docker/daemon.json /root/")
@@ -299,7 +296,6 @@ def test_cancel_refuses_while_the_cluster_is_installed(lab: Lab) -> None:
     assert (lab.folder / "cluster.json").exists()
 
 
-@pytest.mark.long
 def test_the_provider_waits_for_a_stopped_host_and_does_not_start_it(lab: Lab) -> None:
     lab.host("h2").stop()
     lab.book("plan", "--only", "01").expect(0, "wait for the machine")
@@ -321,7 +317,6 @@ def test_destroy_and_cancel_keep_the_hosts(lab: Lab) -> None:
     lab.book("cancel", "--yes").expect(0)
 
 
-@pytest.mark.long
 def test_hosts_are_reached_through_a_jump_host(lab: Lab) -> None:
     """Both hosts are reached through the first host, at their private addresses."""
     lab.book("destroy", "--yes").expect(0)  # an earlier test may have left a cluster

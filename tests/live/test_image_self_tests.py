@@ -14,6 +14,7 @@ from swarmbook.images import Recipe, ensure_image
 from swarmbook.images.labels import CONSUL_VERSION, RECIPE
 from swarmbook.params import Params
 
+pytestmark = pytest.mark.long
 BASE = Params().lab_base_image
 WRAPPER = Path(__file__).with_name("consul_wrapper.py")
 
@@ -63,7 +64,6 @@ def test_an_unexpected_consul_response_stops_the_run_before_ordering(release, ma
     assert not lab.leftovers() and not (lab.home / "rehearsal" / "account.json").exists()
 
 
-@pytest.mark.long
 def test_a_working_consul_image_passes_its_self_test_and_is_not_tested_again(release, docker_engine, monkeypatch):
     _, tag = release("/nothing", "a", "b")
     ensure_tested(ensure_engine(), tag, 120)
@@ -72,7 +72,6 @@ def test_a_working_consul_image_passes_its_self_test_and_is_not_tested_again(rel
     assert docker_engine.api.containers(all=True, filters={"ancestor": tag}) == []
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("path", "old", "new"),
     [
@@ -89,7 +88,6 @@ def test_the_error_names_the_consul_request_that_failed(release, path, old, new)
     assert caught.value.code.value == "image-self-test-failed" and path in caught.value.where
 
 
-@pytest.mark.long
 def test_the_error_names_the_configuration_that_consul_rejected(release):
     """Consul 1.8.7 does not know the settings that swarmbook writes for version 2."""
     _, tag = release("", "", "", wrapped=False)
@@ -104,7 +102,6 @@ def test_the_consul_image_has_its_licence(docker_engine):
     assert b"MPL-2.0" in docker_engine.containers.run(tag, entrypoint=command, remove=True)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("damage", "named"),
     [

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
+
 from .conftest import Lab
 
+pytestmark = pytest.mark.long
 PACKED = "/var/lib/lab-images/"
 
 

@@ -11,6 +11,7 @@ from .conftest import Lab, until
 from .production import PASSWORD, WRITER, archived, outside_servers, parameters, repository
 from .writer import Writer, ask
 
+pytestmark = pytest.mark.long
 NODES = ["p1", "p2", "p3"]
 
 
@@ -59,7 +60,6 @@ def test_a_test_alert_is_delivered_or_its_failure_is_reported(lab, outside):
         outside.hooks.status = 200
 
 
-@pytest.mark.long
 def test_a_dropped_table_is_restored_beside_the_live_database(lab):
     lab.ensure_built()
     for statement in (
@@ -78,7 +78,6 @@ def test_a_dropped_table_is_restored_beside_the_live_database(lab):
     assert lab.machine("p2").sh(query).split() == ["1", "2"]
 
 
-@pytest.mark.long
 def test_a_scheduled_backup_can_be_test_restored_without_taking_a_new_one(lab):
     lab.ensure_built()
     before = repository(lab).contents().snapshots
@@ -86,7 +85,6 @@ def test_a_scheduled_backup_can_be_test_restored_without_taking_a_new_one(lab):
     assert repository(lab).contents().snapshots == before
 
 
-@pytest.mark.long
 def test_a_second_operator_can_manage_the_cluster_from_a_recovery_kit(lab, outside, tmp_path):
     lab.ensure_built()
     lab.book("export-kit", "--to", str(outside.folder / "colleague.pub"), "--out", str(tmp_path / "kit")).expect(0)
@@ -109,7 +107,6 @@ def kill_node(lab, outside, victim):
     return [node for node in NODES if node != victim]
 
 
-@pytest.mark.long
 def test_an_alert_is_still_sent_when_the_alertmanager_node_is_lost(lab, outside):
     lab.ensure_built()
     kill_node(

@@ -130,6 +130,7 @@ def test_the_cluster_recovers_automatically_from_a_power_cut_during_a_state_tran
     assert count_rows(lab) == before
 
 
+@pytest.mark.long
 def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluster(lab: Lab) -> None:
     """r3 is killed. r1 has the shorter timeout, but must wait for r2, because neither has quorum alone.
 

@@ -12,6 +12,7 @@ import pytest
 
 from .conftest import Done, Lab, program, until
 
+pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
 
 
@@ -70,13 +71,11 @@ def test_a_refused_request_shows_the_error_message_from_softlayer(lab: Lab) -> N
     assert "quota" not in lab.swarmbook("rehearse", "--behave").expect(0).output
 
 
-@pytest.mark.long
 def test_a_run_that_fails_after_ordering_machines_shows_their_price(lab: Lab) -> None:
     lab.book("run", "--yes", docker_disk="/dev/absent", wait_timeout=120).refused(3, "0.180", "swarmbook cancel PARAMS")
     assert lab.summary()["chapters"][0]["status"] == "completed"
 
 
-@pytest.mark.long
 def test_a_full_run_succeeds_and_is_idempotent(lab: Lab) -> None:
     done = lab.book("run", "--yes", env={"SL_USERNAME": "someone", "SL_API_KEY": "a-real-key-that-stays-here"}).expect(
         0, "REHEARSAL: cloud machines are simulated"
@@ -91,13 +90,11 @@ def test_a_full_run_succeeds_and_is_idempotent(lab: Lab) -> None:
     assert sum(chapter["changes"] for chapter in lab.summary()["chapters"]) == 0
 
 
-@pytest.mark.long
 def test_slcli_lists_the_same_instances(lab: Lab) -> None:
     found = json.loads(slcli(lab, "vs", "list").expect(0).out)
     assert sorted(row["hostname"] for row in found) == ["n1", "n2"]
 
 
-@pytest.mark.long
 def test_cancel_leaves_nothing_behind(lab: Lab) -> None:
     lab.book("cancel", "--yes").expect(0)
     until(lambda: not lab.leftovers(), why=lambda: f"left: {lab.leftovers()}")

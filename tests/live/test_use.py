@@ -13,7 +13,6 @@ import pytest
 from .conftest import Lab, Running
 from .writer import ask
 
-# CI skips this file. Other files cover notebook 20, and the browser tests run notebook 09.
 pytestmark = pytest.mark.long
 NODES = ["u1", "u2", "u3"]
 

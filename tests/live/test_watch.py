@@ -20,7 +20,6 @@ from swarmbook.params import load_params
 
 from .conftest import Lab, until
 
-#: CI covers monitoring through its notebook, in the browser.
 pytestmark = pytest.mark.long
 
 NODES = ["p1", "p2", "p3"]
