@@ -29,5 +29,7 @@ READY_MARKER = RUN / "ready"
 #: Describes the running init script: the PID of the process that reads it, its size and its name.
 RUNNING_SCRIPT_FILE = RUN / "script"
 SOCKET = Path("/run/mysqld/mysqld.sock")
+#: The library that stops Galera from writing to closed file descriptors. See ``safe_tls_shutdown.c``.
+SAFE_TLS_SHUTDOWN = Path("/usr/lib/galera/safe_tls_shutdown.so")
 #: The operator's server settings.
 SETTINGS = Path("/etc/swarmbook/galera.cnf")

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from swarmbook.agent.paths import CONFIG
+from swarmbook.agent.paths import CONFIG, SAFE_TLS_SHUTDOWN
 
 #: Runs the rest of a command line as the server's user.
 AS_MYSQL = ("setpriv", "--no-new-privs", "--reuid=mysql", "--regid=mysql", "--init-groups")
@@ -92,7 +92,14 @@ class Processes:
 
     def start_server(self, *options: str, environment: Mapping[str, str]) -> None:
         """Start the server."""
-        command = [*AS_MYSQL, "mariadbd", f"--defaults-file={CONFIG}", *options]
+        command = [
+            *AS_MYSQL,
+            "env",
+            f"LD_PRELOAD={SAFE_TLS_SHUTDOWN}",
+            "mariadbd",
+            f"--defaults-file={CONFIG}",
+            *options,
+        ]
         self.server = self.start(command, env={**os.environ, **environment})
 
     def stop_server(self, stop_signal: signal.Signals = signal.SIGTERM, timeout_s: float = float("inf")) -> int:

@@ -318,7 +318,7 @@ def test_an_overlay_subnet_that_overlaps_the_node_network_is_refused(lab: Lab) -
     lab.book("run", "--only", "06", overlay_subnet=route).refused(
         2,
         f"overlay_subnet {route}",
-        "set overlay_subnet: 10.200.0.0/24",
+        f"set overlay_subnet: 10.200.0.0/{route.partition('/')[2]}",
         "swarmbook explain subnet-taken",
     )
     assert lab.machine("n1").try_sh("docker network inspect backend")[0] != 0

@@ -109,8 +109,9 @@ def test_the_consul_image_has_its_licence(docker_engine):
         ("rm /usr/lib/mysql/plugin/prefer_innodb.so", "prefer_innodb"),
         ("sed -i s/MyISAM/MyOTHR/ /usr/lib/mysql/plugin/prefer_innodb.so", "ENGINE=MyISAM created MyISAM"),
         ("sed -i /GALERA_STAY_S/d /usr/bin/wsrep_sst_mariabackup", "GALERA_STAY_S"),
+        ("rm /usr/lib/galera/safe_tls_shutdown.so", "safe_tls_shutdown"),
     ],
-    ids=["intact", "missing plugin", "ineffective plugin", "missing patch"],
+    ids=["intact", "missing plugin", "ineffective plugin", "missing patch", "missing library"],
 )
 def test_the_mariadb_self_test_detects_a_damaged_image(docker_engine, damage, named):
     tag, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))

@@ -56,6 +56,9 @@ def test_the_cluster_is_healthy_and_reachable(lab: Lab) -> None:
     assert lab.ssh("sw1", "hostname").expect(0).out.strip() == "sw1"
     log = lab.machine("sw2").sh("docker logs $(docker ps -q --filter name=galera_sw2)")
     assert not re.findall(r"Aborted connection .* user: 'mysql'", log)
+    assert "safe_tls_shutdown.so" in lab.machine("sw2").sh(
+        "docker exec -u mysql $(docker ps -q --filter name=galera_sw2) sh -c 'cat /proc/$(pgrep -x mariadbd)/maps'"
+    )
 
 
 def test_a_second_make_run_changes_nothing(lab: Lab) -> None:

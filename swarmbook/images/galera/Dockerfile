@@ -3,7 +3,7 @@
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
-COPY force_binlog.c prefer_innodb.c rewrite.h /usr/share/swarmbook/
+COPY force_binlog.c prefer_innodb.c rewrite.h safe_tls_shutdown.c /usr/share/swarmbook/
 
 # Do all downloads in one step. After a cached step, a later one could ask for a version that the mirror has dropped.
 #
@@ -39,6 +39,8 @@ RUN set -eu; \
         gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
             -o "/usr/lib/mysql/plugin/$plugin.so" "/usr/share/swarmbook/$plugin.c"; \
     done; \
+    gcc -O2 -Wall -Werror -s -shared -fPIC -o /usr/lib/galera/safe_tls_shutdown.so /usr/share/swarmbook/safe_tls_shutdown.c \
+        -l:libssl.so.3 -l:libcrypto.so.3; \
     cp -rL /usr/share/zoneinfo zoneinfo; \
     rm -rf zoneinfo/right zoneinfo/posix; \
     usr/bin/mariadb-tzinfo-to-sql --skip-write-binlog zoneinfo > zones.sql; \
