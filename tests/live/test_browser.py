@@ -46,22 +46,24 @@ SAFE_TAGS = {"p", "table", "thead", "tbody", "tr", "th", "td", "details", "summa
 def lab(make_lab: Callable[..., Lab]) -> Lab:
     """A lab whose parameters are written into the notebooks' parameter cells, as a user would do."""
     lab = make_lab(["b1", "b2"], swarm_managers=1)
+    (dump := lab.home / "dump.sql").write_text("CREATE TABLE imported (id INT PRIMARY KEY);")
     for name in NOTEBOOKS:
-        set_parameters(lab, name)
+        set_parameters(lab, name, migrate_dump=str(dump), alter_sql="ALTER TABLE imported ADD note TEXT")
     SCREENSHOTS.mkdir(parents=True, exist_ok=True)
     SIGNS_OF_LIFE.unlink(missing_ok=True)
     return lab
 
 
-def set_parameters(lab: Lab, name: str) -> None:
+def set_parameters(lab: Lab, name: str, **values: str) -> None:
+    params = lab.params | values
     path = lab.home / "notebooks" / name
     data = json.loads(path.read_text())
     cell = next(cell for cell in data["cells"] if "parameters" in cell["metadata"].get("tags", []))
     lines = cell["source"].splitlines()
     for key in phase_params(name[:2]):
-        if key in lab.params:
+        if key in params:
             lines = [
-                re.sub(r"= .*?  #", f"= {json.dumps(lab.params[key])}  #", line) if line.startswith(f"{key}:") else line
+                re.sub(r"= .*?  #", f"= {json.dumps(params[key])}  #", line) if line.startswith(f"{key}:") else line
                 for line in lines
             ]
     cell["source"] = "\n".join(lines)
@@ -96,7 +98,6 @@ def output_text(notebook: dict[str, Any]) -> str:
     return "\n".join(parts)
 
 
-@pytest.mark.long
 def test_editing_a_parameter_cell_takes_effect(lab: Lab, address: str, page: Any) -> None:
     notebook = Notebook(page, address, lab.home, NOTEBOOKS[0])
     before = output_text(notebook.run_all())
@@ -110,11 +111,7 @@ def test_editing_a_parameter_cell_takes_effect(lab: Lab, address: str, page: Any
     assert "b3" not in output_text(notebook.run_all())
 
 
-@pytest.mark.parametrize(
-    "name",
-    # Notebooks with a number above 20 run only with the long tests.
-    [pytest.param(name, marks=[pytest.mark.long] if name[:2] > "20" else []) for name in NOTEBOOKS],
-)
+@pytest.mark.parametrize("name", NOTEBOOKS)
 def test_every_notebook_runs_to_its_end_in_jupyterlab(lab: Lab, address: str, page: Any, name: str) -> None:
     if name[:2] > "20" and not lab.runs:
         lab.ensure_built()
@@ -257,7 +254,6 @@ def test_the_form_validates_and_saves_parameters(lab: Lab, address: str, page: A
     notebook.screenshot_window(SCREENSHOTS / "form.png")
 
 
-@pytest.mark.long
 def test_backup_restore_and_drill_notebooks_run_in_the_browser(lab: Lab, address: str, page: Any) -> None:
     lab.ensure_built()
     lab.book("run", "--only", "20").expect(0)
