@@ -64,14 +64,16 @@ test-live: $(DEV) ## run the live tests of the safety-critical paths (requires r
 	@tools/needs.sh root restic rclone age ssh sshd ps docker mmdebstrap nft
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile --no-loadscope-reorder -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
+# Beside another lab, these files raise the load on two cores above 100, and members fail their health checks.
+ALONE := tests/live/test_standby.py tests/live/test_browser.py
+
 .PHONY: test-long
-test-long: $(DEV) $(BOOK) ## run the slow unit tests and the remaining live tests (over 2 hours; requires root)
+test-long: $(DEV) $(BOOK) ## run the slow unit tests and the remaining live tests (several hours; requires root)
 	@tools/needs.sh root restic ssh sshd ps docker mmdebstrap linux.uml mkfs.ext4 cc chromium mariadb sysbench mydumper pt-table-checksum npm rclone php javac my_print_defaults ansible-inventory age nft prometheus prometheus-alertmanager prometheus-node-exporter mariadbd mariadb-backup
 	@command -v weed > /dev/null || [ -x .venv-s3/bin/weed ] || micromamba create -q -y -p "$(CURDIR)/.venv-s3" -c conda-forge seaweedfs
 	@$(PYTEST) -n $(WORKERS) -m long tests/runbook tests/unit
-	@PATH="$$PATH:$(CURDIR)/.venv-s3/bin" $(PYTEST) -n $(AT_ONCE) --dist loadfile -m long tests/live --ignore=tests/live/test_standby.py --durations=20
-	@# Alone: its two clusters beside a third bring two cores to load 100, and no writer answers in time.
-	@$(PYTEST) tests/live/test_standby.py
+	@PATH="$$PATH:$(CURDIR)/.venv-s3/bin" $(PYTEST) -n $(AT_ONCE) --dist loadfile -m long tests/live $(addprefix --ignore=,$(ALONE)) --durations=20
+	@$(PYTEST) $(ALONE)
 
 .PHONY: test-systems
 test-systems: $(DEV) ## build a cluster on each supported node system, and check the refusals (requires root)
