@@ -22,7 +22,7 @@ def connect(sock, protocol):
     context = ssl.SSLContext(protocol)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.maximum_version = ssl.TLSVersion.TLSv1_2
-    context.set_ciphers("aNULL:@SECLEVEL=0")
+    context.set_ciphers("AECDH:@SECLEVEL=0")
     ends[protocol] = context.wrap_socket(sock, server_side=protocol == ssl.PROTOCOL_TLS_SERVER)
 
 ends, (ours, theirs) = {}, socket.socketpair()
