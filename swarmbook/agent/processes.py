@@ -92,14 +92,8 @@ class Processes:
 
     def start_server(self, *options: str, environment: Mapping[str, str]) -> None:
         """Start the server."""
-        command = [
-            *AS_MYSQL,
-            "env",
-            f"LD_PRELOAD={SAFE_TLS_SHUTDOWN}",
-            "mariadbd",
-            f"--defaults-file={CONFIG}",
-            *options,
-        ]
+        preload = ("env", f"LD_PRELOAD={SAFE_TLS_SHUTDOWN}")
+        command = [*AS_MYSQL, *preload, "mariadbd", f"--defaults-file={CONFIG}", *options]
         self.server = self.start(command, env={**os.environ, **environment})
 
     def stop_server(self, stop_signal: signal.Signals = signal.SIGTERM, timeout_s: float = float("inf")) -> int:
