@@ -134,8 +134,12 @@ class Book:
         return self.cluster.require_nodes(self._all_params.nodes, self.phase, self._all_params.without)
 
     def ready(self, names: Iterable[str] | None = None) -> list[str]:
-        """Return the given nodes, or all nodes by default. During planning, nodes that are not ready are omitted."""
-        return list(self.params.nodes if names is None else names)
+        """Return the given nodes, or all nodes by default.
+
+        Nodes that were removed from :attr:`fleet` are omitted. During planning, so are nodes that are not ready.
+        """
+        removed = self._fleet.removed if self._fleet is not None else ()
+        return [name for name in (self.params.nodes if names is None else names) if name not in removed]
 
     def node(self, name: str) -> Node:
         """Return one node by name."""
@@ -291,7 +295,9 @@ class Book:
 
         if self._read_only and not self._in_observe:
             raise ChangeRefused("a plan or a verification runs commands only in a step; move this call into a step")
-        names = self.ready([hosts] if isinstance(hosts, str) else hosts)
+        names = self.ready() if hosts is None else [hosts] if isinstance(hosts, str) else list(hosts)
+        if self._read_only:  # A plan skips the nodes that do not exist yet.
+            names = self.ready(names)
         if unknown := [name for name in names if name not in self.params.nodes]:
             raise UsageError(
                 f"there is no node {', '.join(unknown)}",

@@ -6,7 +6,7 @@ import concurrent.futures
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar
 
-from swarmbook.base.errors import SwarmbookError
+from swarmbook.base.errors import HostUnreachable, SwarmbookError
 from swarmbook.base.translate import translate_errors
 from swarmbook.model.node import Node
 from swarmbook.model.transcript import Transcript
@@ -35,8 +35,16 @@ class Fleet:
         self.hosts: dict[str, Host] = {
             node.name: Host(node, cluster, transcript, read_only=read_only, timeout_s=timeout_s) for node in nodes
         }
+        #: The names that were passed to :meth:`remove_hosts`.
+        self.removed: set[str] = set()
 
     def __getitem__(self, name: str) -> Host:
+        if name in self.removed:
+            raise HostUnreachable(
+                f"{name} is no longer used in this run, because it was unreachable or is being replaced",
+                where=name,
+                next="swarmbook status PARAMS",
+            )
         return self.hosts[name]
 
     def __iter__(self) -> Iterator[Host]:
@@ -62,12 +70,13 @@ class Fleet:
         Raises:
             SwarmbookError: The first error, which also names the other hosts that failed.
         """
-        chosen = [self.hosts[name] for name in (self.hosts if names is None else names)]
+        chosen = [self[name] for name in (self.hosts if names is None else names)]
         return fan_out(work, {host.name: host for host in chosen}, MAX_CONCURRENT_HOSTS)
 
     def remove_hosts(self, names: Iterable[str]) -> None:
         """Close these hosts' connections and remove them from the fleet."""
         for name in names:
+            self.removed.add(name)
             if (host := self.hosts.pop(name, None)) is not None:
                 host.close()
 

@@ -301,6 +301,8 @@ def _content(file: Path) -> str:
 class _OneMachine:
     """A fleet that consists of one machine."""
 
+    removed = frozenset[str]()
+
     def __init__(self, machine: Machine) -> None:
         self.hosts = {machine.name: machine}
 

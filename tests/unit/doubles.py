@@ -27,5 +27,7 @@ class Host:
 class Fleet(dict[str, Host]):
     """Fake hosts by name."""
 
+    removed = frozenset[str]()
+
     def each(self, work: Callable[[Host], Any], names: Iterable[str] | None = None) -> dict[str, Any]:
         return {name: work(self[name]) for name in (self if names is None else names)}

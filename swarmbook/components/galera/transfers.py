@@ -83,8 +83,7 @@ class TransferProgress:
 
     def __call__(self) -> str:
         """Describe the tasks that have advanced since the last call; empty if none has."""
-        # A recovery removes the unreachable nodes from the fleet.
-        nodes = [node for node in self._book.params.members() if node in self._book.fleet.hosts]
+        nodes = self._book.ready(self._book.params.members())
         members, now = self._book.fleet.each(self._measure, nodes), time.monotonic()
         size, advanced = max((member.size for member in members.values()), default=0), []
         for node, member in members.items():

@@ -60,7 +60,7 @@ def collect_states(
                         reachable=False, connection_error="it was unreachable earlier in this run, or was skipped"
                     ),
                 )
-        states.update(book.fleet.each(probe, [name for name in params.members() if name in book.fleet.hosts]))
+        states.update(book.fleet.each(probe, book.ready(params.members())))
         # Do not contact unreachable nodes again in this run, not even for the cluster's lease.
         book.fleet.remove_hosts([name for name, each in states.items() if not each.reachable])
         unreadable = [name for name, each in states.items() if each.unreadable]

@@ -239,7 +239,7 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
 
 def _remove_recovery_instructions(book: Book, names: Iterable[str]) -> None:
     script = sh("rm -f @{folder}/hold @{folder}/recover", folder=data_folder(book.params))
-    book.fleet.each(lambda host: host.run(script), [name for name in names if name in book.fleet.hosts])
+    book.fleet.each(lambda host: host.run(script), book.ready(names))
 
 
 def _loss_confirmation(verdict: Verdict) -> str:

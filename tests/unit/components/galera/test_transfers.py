@@ -7,7 +7,6 @@ import pytest
 from swarmbook.components.galera import transfers
 from swarmbook.components.galera.transfers import MemberTasks, Task, TransferProgress
 from swarmbook.params import Params
-from swarmbook.ssh.fleet import Fleet
 
 
 def test_a_restarted_transfer_shows_progress_only_after_it_exceeds_its_earlier_size(monkeypatch):
@@ -17,20 +16,17 @@ def test_a_restarted_transfer_shows_progress_only_after_it_exceeds_its_earlier_s
         return {"sw1": MemberTasks(10**9), "sw2": MemberTasks(0, (Task("SST", next(received) * 10**6),))}
 
     monkeypatch.setattr(transfers, "time", SimpleNamespace(monotonic=lambda: next(clock)))
-    progress = TransferProgress(
-        SimpleNamespace(params=Params(), fleet=SimpleNamespace(each=each, hosts=["sw1", "sw2"]))
-    )
+    progress = TransferProgress(SimpleNamespace(params=Params(), fleet=SimpleNamespace(each=each), ready=list))
     reports = [progress() for _ in range(7)]
     assert [bool(report) for report in reports] == [False, True, True, False, False, False, True]
     assert all(value in reports[2] for value in ("sw2", "200", "1,000 MB", "80 s"))
 
 
-def test_a_member_that_is_not_in_the_fleet_is_not_measured():
-    fleet = Fleet(None, [], None)
-    progress = TransferProgress(SimpleNamespace(params=Params(), fleet=fleet))
-    assert progress() == ""
-    fleet.hosts["sw2"] = SimpleNamespace(name="sw2", ask=lambda *_, **__: MemberTasks(0, (Task("SST", 5),)))
-    assert "sw2" in progress()
+def test_a_member_that_was_removed_from_the_fleet_is_not_measured(open_book):
+    book = open_book("25", ["sw1", "sw2"])
+    book.fleet.remove_hosts(["sw1"])
+    book.fleet["sw2"].ask = lambda *_, **__: MemberTasks(0, (Task("SST", 5),))
+    assert "sw2" in TransferProgress(book)()
 
 
 @pytest.mark.parametrize(

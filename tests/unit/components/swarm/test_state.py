@@ -124,6 +124,16 @@ def test_a_manager_is_found_among_the_reachable_nodes() -> None:
     assert require_swarm(cast(Any, fake_book)) == "sw2"
 
 
+def test_a_manager_is_found_after_the_first_node_was_removed_from_the_fleet(open_book) -> None:
+    """A recovery removes the unreachable nodes from the fleet."""
+    opened = open_book("25", ["sw1", "sw2", "sw3"])
+    opened.fleet.remove_hosts(["sw1"])
+    opened.fleet["sw2"].ask = Host("sw2", ACTIVE_MANAGER).ask
+    assert require_swarm(opened) == "sw2"
+    with raises(Code.HOST_UNREACHABLE, "sw1"):
+        opened.run("true", "sw1")
+
+
 @pytest.mark.parametrize("reachable", [["sw1", "sw2", "sw3"], ["sw2", "sw3"]])
 def test_a_worker_that_claims_to_be_a_manager_receives_no_secret(reachable: list[str]) -> None:
     """The real manager is stopped or unreachable."""

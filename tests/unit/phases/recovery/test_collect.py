@@ -18,5 +18,5 @@ def test_waiting_ends_once_a_member_reports_unreadable_data() -> None:
     starting, unreadable = MemberState(data=True, view=3), MemberState(data=True, view=3, unreadable=True)
     polls = [{"sw1": CRASHED, "sw2": CRASHED, "sw3": third} for third in (starting, unreadable)]
     fleet = Mock(hosts=list(polls[0]), each=Mock(side_effect=polls))
-    book: Any = SimpleNamespace(params=Params(), fleet=fleet)
+    book: Any = SimpleNamespace(params=Params(), fleet=fleet, ready=list)
     assert collect_states(book) == polls[-1]
