@@ -24,6 +24,7 @@ from swarmbook.components.galera.users import ED25519, password_hash
 from ..canaries import files_below, search
 from .conftest import Done, Lab, Watch
 
+pytestmark = pytest.mark.long
 NODE = "c1"
 APP = "canary-app <51>&'q\"/+x"
 #: The password's hash, which would allow offline guessing.

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+pytestmark = pytest.mark.long
 MISTAKES = """\
 cluster: {name}
 nodes: [sw1, sw2, sw2]
