@@ -27,6 +27,8 @@ from swarmbook.agent.startup import StartupOrders, View
 
 #: The position that the member had when it last asked for a state transfer. Removed once the transfer is over.
 POSITION_BEFORE_TRANSFER = ROOT / "reached"
+#: Exists from the moment that a joining member has set aside any data of its own, until it is Synced.
+JOINING_MARKER = ROOT / "joining"
 #: Lists the members of a new database, with its creator first. The file is removed before any server starts for
 #: clients.
 INITIAL_MEMBERS_FILE = ROOT / "together"
@@ -188,6 +190,11 @@ def consume_startup_orders() -> None:
 def write_forks(forks: Sequence[Fork]) -> None:
     """Replace the member's list of forks, which are the points at which the cluster's history diverged."""
     write(_FORKS_FILE, "".join(f"{position}:{tag}\n" for position, tag in forks))
+
+
+def join_was_interrupted() -> bool:
+    """Tell whether the server last stopped during a state transfer, so that it has committed nothing of its own."""
+    return JOINING_MARKER.exists() and saved_state().uuid == NO_POSITION.uuid
 
 
 def move_aside() -> None:

@@ -271,8 +271,11 @@ class Supervisor:
         # Record the position before changing the datadir. Otherwise, after a power cut, the member could have an empty
         # datadir and report the lower position that was recorded for an earlier state transfer.
         datadir.write(datadir.POSITION_BEFORE_TRANSFER, f"{data.position or 'unknown'}\n")
-        if decision.set_aside:
+        # A setting can keep InnoDB from opening any datadir. Do not keep another copy for each failed attempt to join.
+        if decision.set_aside and not (self._report.data.position is None and datadir.join_was_interrupted()):
             datadir.move_aside()
+        if decision.action is Action.JOIN:
+            datadir.JOINING_MARKER.touch()
         if data.condition is not DatadirCondition.SOUND:
             datadir.force_full_state_transfer()
         datadir.write_forks(decision.forks)
@@ -295,6 +298,7 @@ class Supervisor:
 
     def _finish_start(self) -> None:
         """Finish the startup tasks that need a Synced member."""
+        datadir.JOINING_MARKER.unlink(missing_ok=True)
         datadir.POSITION_BEFORE_TRANSFER.unlink(missing_ok=True)
         if self._upgrade:
             log(f"upgrading the system tables to MariaDB {datadir.image_series()}")

@@ -155,6 +155,28 @@ def test_a_datadir_with_the_only_copy_of_a_commit_is_set_aside_before_a_state_tr
         assert len(list(member.root.glob("forked-*"))) == 1 and not datadir.has_data()
 
 
+@pytest.mark.parametrize(("files", "copies"), [(data(9), 0), (data("unreadable"), 1)], ids=["sound", "unreadable"])
+def test_attempts_to_join_that_leave_unreadable_data_set_no_more_data_aside(member, monkeypatch, files, copies):
+    names = iter(range(100))
+    monkeypatch.setattr(datadir, "time", SimpleNamespace(strftime=lambda *_: f"forked-{next(names)}", gmtime=list))
+    for _ in range(3):
+        member.write(files)
+        assert member.boot(serving()).state == "joining"
+        files = data("unreadable", NO_POSITION.uuid)
+    assert len(list(member.root.glob("forked-*"))) == copies
+
+
+@pytest.mark.parametrize(
+    ("files", "peer"),
+    [(data("unreadable"), serving()), (data(9, NO_POSITION.uuid), serving(NEW, 5))],
+    ids=["unreadable after the transfer", "diverged"],
+)
+def test_an_unfinished_join_does_not_prevent_setting_aside_other_data(member, files, peer):
+    member.write(files | {"joining": ""})
+    member.boot(peer)
+    assert len(list(member.root.glob("forked-*"))) == 1
+
+
 @pytest.mark.parametrize("earlier", [{}, {"reached": f"{OLD}:2"}], ids=["", "after a recent transfer"])
 @pytest.mark.parametrize(
     ("files", "position"),
