@@ -438,6 +438,7 @@ def test_a_member_with_unreadable_data_reports_the_cause_and_rejoins_by_sst(lab:
     recover_from(lab, "r1", "LOSE UNKNOWN typed at the prompt")
     wait_until_all_serve(lab)
     assert count_rows(lab) == before
+    assert remove_diverged_data(lab) == ["r3"]
     lab.book("verify").expect(0)
 
 
