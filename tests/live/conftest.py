@@ -246,6 +246,9 @@ class Machine:
     def start(self) -> None:
         self._docker.api.start(self.container)
 
+    def wait_for_ssh(self) -> None:
+        until(lambda: self.try_sh("systemctl -q is-active ssh")[0] == 0, pause=0.2, why="sshd did not start")
+
 
 def environment(home: Path) -> dict[str, str]:
     """Return this process's environment with ``home`` as SWARMBOOK_HOME, and without other SWARMBOOK_ variables."""

@@ -452,8 +452,9 @@ def test_recover_reads_the_position_of_a_member_whose_container_cannot_start(lab
         "printf '[Service]\\nExecStart=/bin/sleep infinity\\n' > /etc/systemd/system/taken.service; systemctl -q enable taken.socket"
     )
     power_cut(lab, NODES)
+    start(lab, *NODES)
     for node in NODES:
-        lab.machine(node).start()
+        lab.machine(node).wait_for_ssh()
     recovering = lab.start("recover")
     until(
         lambda: "Synced, Primary" in states(lab).values(),
