@@ -31,6 +31,17 @@ def wait_for_container(book: Book, host: Host, service: str) -> None:
     )
 
 
+def wait_for_leader(book: Book, agent: ConsulApi) -> None:
+    """Wait until an agent names a leader. Its container runs, and it is listed as alive, before its API listens."""
+    wait_for(
+        f"the Consul agent on {agent.name} knows the leader",
+        lambda: (bool(agent.leader()), "no response, or no leader"),
+        timeout_s=book.params.wait_timeout,
+        where=agent.name,
+        next=f"swarmbook logs PARAMS {agent.name}",
+    )
+
+
 def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
     """Wait until all Consul servers report the same leader, all agents have joined, and the servers resolve by name.
 

@@ -102,7 +102,7 @@ class ConsulApi:
                 where=self._base,
                 wanted="its HTTPS API",
                 seen=describe_error(error),
-                next=f"swarmbook ssh {self.name} docker service logs --tail 20 consul_server",
+                next=f"swarmbook logs PARAMS {self.name}",
             ) from None
 
     def get(self, path: str, **query: str) -> Any:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.book.step import look
-from swarmbook.components.consul.agents import verifies_servers, wait_for_agents
+from swarmbook.components.consul.agents import verifies_servers, wait_for_agents, wait_for_leader
 from swarmbook.components.consul.api import api, retry_while_busy
 from swarmbook.components.consul.probe import NodeState, node_probe
 from swarmbook.components.preconditions import require_consul, require_swarm
@@ -49,6 +49,8 @@ def prove(book: Book) -> CheckTable:
 
     def query_agent(name: str) -> _AgentReport:
         agent = consul[name]
+        if name not in servers:
+            wait_for_leader(book, agent)
         info = agent.get("agent/self")
         return _AgentReport(
             agent.leader(),

@@ -145,3 +145,9 @@ def test_acl_setup_survives_a_closed_connection(consul: ConsulApi, monkeypatch: 
     own = (200, b'{"AccessorID": "ours"}')
     script_responses(monkeypatch, LEADER, DISCONNECT, LEADER, own, own, (200, b"[]"))
     assert acl.bootstrap_acl(fake_book, "sw1") == "sw1"
+
+
+def test_a_starting_agent_is_awaited_until_it_listens_and_knows_the_leader(consul, monkeypatch):
+    calls = script_responses(monkeypatch, DISCONNECT, (500, b"No known Consul servers"), (200, b'""'), LEADER)
+    agents.wait_for_leader(book(), consul)
+    assert calls == ["GET status/leader"] * 4
