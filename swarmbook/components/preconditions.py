@@ -9,6 +9,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
+from swarmbook.docker.api import no_leader_error
 from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -109,17 +110,6 @@ def require_swarm(book: Book) -> str:
             next="swarmbook run PARAMS --from 03",
         )
     return manager
-
-
-def no_leader_error(manager: str, output: str) -> WorldError:
-    """Build the error for a manager that cannot list the swarm's nodes, given its engine's output."""
-    return WorldError(
-        "the swarm has no leader, because too many managers are down",
-        where=manager,
-        wanted="a majority of the managers",
-        seen=output,
-        next="start the managers that are down: swarmbook run PARAMS --to 03; then: swarmbook status PARAMS",
-    )
 
 
 def ask_with_leader(book: Book, manager: str, probe: Probe[T]) -> T:

@@ -37,6 +37,18 @@ _NEWEST_API = (1, 51)
 _MAX_MESSAGE_LENGTH = 4000
 
 
+def no_leader_error(manager: str, output: str, code: Code | None = None) -> WorldError:
+    """Build the error for a manager that cannot list the swarm's nodes, given its engine's output."""
+    return WorldError(
+        "the swarm has no leader, because too many managers are down",
+        where=manager,
+        wanted="a majority of the managers",
+        seen=output,
+        next="start the managers that are down: swarmbook run PARAMS --to 03; then: swarmbook status PARAMS",
+        code=code,
+    )
+
+
 class Engine:
     """A connected Docker Engine.
 
@@ -82,6 +94,8 @@ class Engine:
 
     def _request_error(self, what: str, error: Exception, code: Code) -> WorldError:
         message = str(getattr(error, "explanation", None) or error)[:_MAX_MESSAGE_LENGTH]
+        if "swarm does not have a leader" in message:
+            return no_leader_error(self.name, message, code)
         return WorldError(
             f"{what} failed", where=self.name, seen=message, next=self._advice, code=code_for_message(message) or code
         )

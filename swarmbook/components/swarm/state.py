@@ -12,9 +12,10 @@ from swarmbook.base.text import join_with_verb
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
-from swarmbook.components.preconditions import no_leader_error, trusted_manager
+from swarmbook.components.preconditions import trusted_manager
 from swarmbook.components.swarm.autolock import is_unlock_key_saved
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE, NOT_INSTALLED, SWARM_NODES, LocalSwarmState
+from swarmbook.docker.api import no_leader_error
 from swarmbook.docker.types import SwarmNode
 from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params

@@ -167,6 +167,13 @@ def test_secrets_are_sent_in_the_request_body_and_engine_errors_get_error_codes(
     assert "SWMTKN" not in str(part.value)
 
 
+def test_a_request_to_a_leaderless_swarm_suggests_starting_the_managers(make):
+    engine, _ = make({"GET /nodes": (503, {"message": "rpc error: desc = The swarm does not have a leader."})})
+    with pytest.raises(WorldError) as caught:
+        engine.swarm_nodes()
+    assert caught.value.code is Code.ENGINE_SAYS_NO and "swarmbook run PARAMS --to 03" in caught.value.next
+
+
 def test_reaches_leader_fails_on_an_error_or_a_timeout(make: Make) -> None:
     assert not make({"GET /swarm": (503, {"message": "no leader"})})[0].reaches_leader(10)
     engine, daemon = make({"GET /swarm": (200, {})})
