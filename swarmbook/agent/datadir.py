@@ -197,6 +197,14 @@ def join_was_interrupted() -> bool:
     return JOINING_MARKER.exists() and saved_state().uuid == NO_POSITION.uuid
 
 
+def finish_join() -> None:
+    """Remove the files of an unfinished join, so that they cannot return after a power cut."""
+    for path in (JOINING_MARKER, POSITION_BEFORE_TRANSFER):
+        if path.exists():
+            path.unlink()
+            sync(ROOT)
+
+
 def move_aside() -> None:
     """Move the datadir to ``forked-TIME``, and create an empty one.
 

@@ -298,8 +298,7 @@ class Supervisor:
 
     def _finish_start(self) -> None:
         """Finish the startup tasks that need a Synced member."""
-        datadir.JOINING_MARKER.unlink(missing_ok=True)
-        datadir.POSITION_BEFORE_TRANSFER.unlink(missing_ok=True)
+        datadir.finish_join()
         if self._upgrade:
             log(f"upgrading the system tables to MariaDB {datadir.image_series()}")
             command = [*AS_MYSQL, "mariadb-upgrade", "--user=mysql", f"--socket={SOCKET}", "--skip-write-binlog"]

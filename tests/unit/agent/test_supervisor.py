@@ -189,6 +189,17 @@ def test_a_joiner_reports_its_position_from_before_the_state_transfer(member, fi
         assert [member.boot(*others).position for others in ([], [serving()], [])] == [position] * 3
 
 
+def test_the_files_of_a_finished_join_do_not_return_after_a_power_cut(member):
+    member.write({"joining": "", "reached": f"{OLD}:2"})
+    with contextlib.closing(Disk(member.root)) as member.disk:
+        datadir.finish_join()
+        states, member.disk = member.disk.observe(), None
+    assert states
+    for state in states:
+        restore(member.root, state)
+        assert [path.name for path in member.root.iterdir()] == ["members"]
+
+
 def test_an_incomplete_state_transfer_is_never_treated_as_valid_data(member):
     member.write({**data(20), "data/.sst/part": "", "data/app/t.ibd": "", "reached": f"{OLD}:9"})
     for _ in member.power_cuts(serving()):
