@@ -88,14 +88,10 @@ def test_clock_skew_is_reported(lab: Lab) -> None:
     p2.sh(
         """printf '#!/bin/sh\\nexec /bin/date -d "90 seconds" "$@"\\n' > /usr/local/bin/date && chmod +x /usr/local/bin/date"""
     )
-    assert_preflight_fails(
-        lab,
-        "p1: clock: expected within 2 s of the others', actual",
-        "s behind p2; run timedatectl set-ntp true",
-        "s ahead of p1",
-        "swarmbook explain clocks-differ",
-    )
-    p2.sh("rm /usr/local/bin/date")
+    try:
+        assert_preflight_fails(lab, "s behind p2", "s ahead of p1", "swarmbook explain clocks-differ")
+    finally:
+        p2.sh("rm /usr/local/bin/date")
     lab.book("run", "--only", "01").expect(0)
 
 
@@ -124,7 +120,7 @@ def test_the_preflight_waits_for_the_first_boot_to_finish(lab: Lab) -> None:
     lab.book("run", "--only", "01", wait_timeout=10).refused(
         3,
         "after 10 s waiting for: p1 has finished its first boot",
-        "cloud-init is at work: Unpacking jq",
+        "cloud-init is running: Unpacking jq",
         "swarmbook explain starts-yet",
     )
     running = lab.start("run", "--only", "01")

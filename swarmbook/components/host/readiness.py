@@ -32,7 +32,7 @@ PACKAGE_LOCK_HOLDERS: Probe[str] = Probe(
 _CLOUD_INIT_SCRIPT = """[ -e /run/cloud-init/enabled ] || [ -e /run/cloud-init/status.json ] || exit 0
 [ ! -e /run/cloud-init/result.json ] || exit 0
 ! systemctl is-failed -q cloud-final.service cloud-init.service 2>/dev/null || exit 0
-echo "cloud-init is at work: $(tail -n 1 /var/log/cloud-init-output.log 2>/dev/null)\""""
+echo "cloud-init is running: $(tail -n 1 /var/log/cloud-init-output.log 2>/dev/null)\""""
 
 #: Describes the unfinished part of a machine's first boot; empty once the boot is complete.
 FIRST_BOOT_PROGRESS: Probe[str] = Probe(

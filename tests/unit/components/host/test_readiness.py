@@ -93,9 +93,9 @@ def test_a_package_command_is_not_retried_if_its_failure_is_unrelated_to_the_loc
 
 
 def test_cloud_init_is_awaited_and_named_in_the_timeout_error() -> None:
-    wait_for_first_boot(Host(["cloud-init is at work: a", "cloud-init is at work: b", ""]), 60)  # type: ignore[arg-type]
+    wait_for_first_boot(Host(["cloud-init is running: a", "cloud-init is running: b", ""]), 60)  # type: ignore[arg-type]
     with raises(Code.STARTS_YET, "sw1", "cloud-init", "Unpacking", "wait_timeout"):
-        wait_for_first_boot(Host(["cloud-init is at work: Unpacking"]), 0.01)  # type: ignore[arg-type]
+        wait_for_first_boot(Host(["cloud-init is running: Unpacking"]), 0.01)  # type: ignore[arg-type]
 
 
 def test_probe_output_is_parsed_and_validated() -> None:
@@ -104,7 +104,7 @@ def test_probe_output_is_parsed_and_validated() -> None:
     )
     assert PACKAGE_LOCK_HOLDERS.answer("users\n", "sw1") == FIRST_BOOT_PROGRESS.answer("starting\n", "sw1") == ""
     assert (
-        FIRST_BOOT_PROGRESS.answer("starting\n cloud-init is at work:   50 %\n", "sw1") == "cloud-init is at work: 50 %"
+        FIRST_BOOT_PROGRESS.answer("starting\n cloud-init is running:   50 %\n", "sw1") == "cloud-init is running: 50 %"
     )
     with pytest.raises(Refused):
         PACKAGE_LOCK_HOLDERS.answer("users\n $(reboot) dpkg\n", "sw1")
