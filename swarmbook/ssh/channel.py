@@ -18,6 +18,7 @@ MAX_OUTPUT_BYTES = 16 << 20
 #: The size of one read, which equals paramiko's whole channel window. After each smaller read, paramiko would copy the
 #: rest of its buffer.
 _CHUNK_BYTES = 2 << 20
+_SSH_MSG_CHANNEL_CLOSE = 97
 
 
 @dataclass(frozen=True)
@@ -57,6 +58,32 @@ class CommandStreams:
 
 class OutputTooLarge(Exception):
     """A command's output exceeded the limit."""
+
+
+class _CloseGuard:
+    """Wraps the transport of one channel, and sends nothing after that channel's close message."""
+
+    def __init__(self, transport: Any) -> None:
+        self._transport, self._lock, self._closed = transport, threading.Lock(), False
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._transport, name)
+
+    def _send_user_message(self, message: Any) -> None:
+        with self._lock:
+            if not self._closed:
+                self._closed = message.asbytes()[0] == _SSH_MSG_CHANNEL_CLOSE
+                self._transport._send_user_message(message)
+
+
+def drop_messages_after_close(channel: Any) -> Any:
+    """Protect a new channel against paramiko issue 1115, and return it.
+
+    If the server closes a channel while a thread is sending on it, paramiko can send the close message first. sshd then
+    receives a message for a channel that no longer exists, and ends the whole connection.
+    """
+    channel.transport = _CloseGuard(channel.transport)
+    return channel
 
 
 class _OutputReader:

@@ -24,7 +24,15 @@ from swarmbook.base.translate import describe_error, translate_errors
 from swarmbook.base.wait import scaled
 from swarmbook.model.node import Endpoint, Identity, Jump, Node
 from swarmbook.model.transcript import Transcript
-from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, CommandStreams, Output, OutputTooLarge, execute, read_chunks
+from swarmbook.ssh.channel import (
+    MAX_OUTPUT_BYTES,
+    CommandStreams,
+    Output,
+    OutputTooLarge,
+    drop_messages_after_close,
+    execute,
+    read_chunks,
+)
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.forwarding import forward_local_port
 from swarmbook.ssh.framing import Frame, FrameFilter, LoginStage
@@ -471,6 +479,8 @@ def transport(sock: Any, *args: Any, **kwargs: Any) -> Any:
     result = paramiko.Transport(sock, *args, **kwargs)
     options = result.get_security_options()
     options.ciphers = sorted(options.ciphers, key=lambda name: "-gcm@" not in name)
+    open_channel = result.open_channel
+    result.open_channel = lambda *args, **kwargs: drop_messages_after_close(open_channel(*args, **kwargs))
     return result
 
 

@@ -281,6 +281,42 @@ def test_forwarding_to_a_closed_port_closes_the_local_connection(fleet: Callable
         assert near.recv(1) == b""
 
 
+def test_the_connection_survives_data_that_arrives_while_a_forwarded_channel_closes(fleet, monkeypatch) -> None:
+    """paramiko's pipe for select() is closed in two steps. The delay lets the server's data arrive between them."""
+
+    def close_slowly(pipe) -> None:
+        os.close(pipe._rfd)
+        time.sleep(0.5)
+        os.close(pipe._wfd)
+        pipe._closed = True
+
+    monkeypatch.setattr("paramiko.pipe.PosixPipe.close", close_slowly)
+    host = fleet()["sw1"]
+    with socket.create_server(("127.0.0.1", 0)) as far, host.forward("127.0.0.1", far.getsockname()[1]) as port:
+        with socket.create_connection(("127.0.0.1", port), timeout=120):
+            stream, _ = far.accept()
+        with stream, contextlib.suppress(ConnectionError):
+            time.sleep(0.2)
+            stream.sendall(b"late")
+            assert stream.recv(1) == b""
+    assert host.run("echo up").stdout == "up\n"
+
+
+def test_the_connection_survives_a_message_that_is_delayed_until_its_channel_has_closed(fleet) -> None:
+    host = fleet()["sw1"]
+    channel = host.connection().transport.open_session()
+    channel.exec_command("head -c 1")
+    with channel.lock:
+        end_of_input = channel._send_eof()  # the first half of shutdown_write()
+        channel.eof_sent = False
+    channel.sendall(b"x")
+    while not channel.closed:
+        time.sleep(0.01)
+    host.run("true")  # after a round trip, sshd has freed the channel
+    channel.transport._send_user_message(end_of_input)
+    assert host.run("echo up").stdout == "up\n"
+
+
 def test_a_changed_host_key_is_refused(fleet: Callable[..., Fleet], tmp_path: Path, server: Server) -> None:
     other = host_key(tmp_path)
     with raises(Code.HOST_KEY_CHANGED, "sw1") as caught:
