@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, name, number
 
 #: The port of a member's agent, reachable only on the overlay network. Must match ``swarmbook.agent.peers.PORT``.
@@ -78,14 +80,13 @@ class AgentStatus:
 _SCRIPT = """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 echo "$c" | as container
-docker exec "$c" curl -s -m 3 http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
+docker exec "$c" curl -s -m @{seconds} http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
 
 
-def agent_status_probe(params: Params, node: str) -> Probe[AgentStatus | None]:
-    """Build a probe for the agent on a node. The probe returns None if no member runs there or it has no agent."""
-    return Probe(
-        sh(_SCRIPT, running=docker_ps_command(service_name(params, node)), port=AGENT_PORT), parse_agent_status
-    )
+def agent_status_probe(params: Params, node: str, within_s: int = 3) -> Probe[AgentStatus | None]:
+    """Build a probe for the agent on a node. The probe returns None if no member's agent responds there in time."""
+    running = docker_ps_command(service_name(params, node))
+    return Probe(sh(_SCRIPT, running=running, seconds=within_s, port=AGENT_PORT), parse_agent_status)
 
 
 def parse_agent_status(facts: Facts) -> AgentStatus | None:
@@ -128,18 +129,24 @@ def ask_agents(book: Book, *, require_all: bool = True) -> Mapping[str, AgentSta
     Raises:
         OutOfOrder: No agent responds, or ``require_all`` is set and at least one agent does not respond.
     """
-    statuses = book.fleet.each(
-        lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True), book.ready(book.params.members())
+
+    def ask(within_s: int, host: Host) -> AgentStatus | None:
+        return host.ask(agent_status_probe(book.params, host.name, within_s), quiet=True)
+
+    nodes = unresponsive = list(book.ready(book.params.members()))
+    statuses: dict[str, AgentStatus | None] = {}
+    # Before failing, ask again with a longer timeout, so that an agent on a busy node is not reported as missing.
+    for within_s in (3, min(30, book.params.wait_timeout)):
+        statuses |= book.fleet.each(partial(ask, within_s), unresponsive)
+        unresponsive = [name for name in nodes if statuses[name] is None]
+        if len(unresponsive) < len(nodes) and not (unresponsive and require_all):
+            return {name: status for name, status in statuses.items() if status is not None}
+    raise OutOfOrder(
+        f"no member agent responds on {', '.join(unresponsive) or 'any node'}; run notebook 07 first",
+        where=", ".join(unresponsive),
+        wanted="a member that runs this version's image on every node in galera_nodes",
+        next="swarmbook run PARAMS --from 07",
     )
-    unresponsive = [name for name, status in statuses.items() if status is None]
-    if len(unresponsive) == len(statuses) or (unresponsive and require_all):
-        raise OutOfOrder(
-            f"no member agent responds on {', '.join(unresponsive) or 'any node'}; run notebook 07 first",
-            where=", ".join(unresponsive),
-            wanted="a member that runs this version's image on every node in galera_nodes",
-            next="swarmbook run PARAMS --from 07",
-        )
-    return {name: status for name, status in statuses.items() if status is not None}
 
 
 def writer_among(params: Params, agents: Mapping[str, AgentStatus]) -> str:

@@ -1,0 +1,35 @@
+"""A slow member agent is asked again before it is reported as missing."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.components.galera.agents import AgentStatus, ask_agents
+from swarmbook.params import Params
+from swarmbook.testing.errors import raises
+from tests.unit.doubles import Fleet, Host
+
+UP = AgentStatus("0123456789ab")
+
+
+def book_of(**answers):
+    fleet = Fleet({name: Host(name, *each) for name, each in answers.items()})
+    return SimpleNamespace(fleet=fleet, params=Params(), ready=lambda _: list(answers))
+
+
+@pytest.mark.parametrize("require_all, second", [(True, [UP]), (False, [None, UP])])
+def test_a_slow_agent_is_asked_again_with_a_longer_timeout(require_all, second):
+    book = book_of(sw1=[None, UP], sw2=second)
+    assert ask_agents(book, require_all=require_all) == {"sw1": UP, "sw2": UP}
+    first, again = book.fleet["sw1"].asked
+    assert " -m 3 " in first and " -m 30 " in again
+    assert len(book.fleet["sw2"].asked) == len(second)
+
+
+def test_a_missing_agent_is_an_error_only_if_all_are_required():
+    book = book_of(sw1=[None], sw2=[UP])
+    assert ask_agents(book, require_all=False) == {"sw2": UP}
+    assert len(book.fleet["sw1"].asked) == 1
+    with raises(Code.OUT_OF_ORDER, "sw1"):
+        ask_agents(book)
