@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 
-from swarmbook.base.errors import OutOfOrder
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
 from swarmbook.params import Params
@@ -123,8 +124,10 @@ def _parse_replica(standby: Mapping[str, object]) -> Replica:
     )
 
 
-def ask_agents(book: Book, *, require_all: bool = True) -> Mapping[str, AgentStatus]:
+def ask_agents(book: Book, *, require_all: bool = True, await_writer: bool = False) -> Mapping[str, AgentStatus]:
     """Return the status of each member's agent, by node.
+
+    With ``await_writer``, a slow agent gets more time if the others report its member as the writer.
 
     Raises:
         OutOfOrder: No agent responds, or ``require_all`` is set and at least one agent does not respond.
@@ -139,8 +142,13 @@ def ask_agents(book: Book, *, require_all: bool = True) -> Mapping[str, AgentSta
     for within_s in (3, min(30, book.params.wait_timeout)):
         statuses |= book.fleet.each(partial(ask, within_s), unresponsive)
         unresponsive = [name for name in nodes if statuses[name] is None]
-        if len(unresponsive) < len(nodes) and not (unresponsive and require_all):
-            return {name: status for name, status in statuses.items() if status is not None}
+        agents = {name: status for name, status in statuses.items() if status is not None}
+        enough = bool(agents) and not (unresponsive and require_all)
+        missing = [member_name(book.params, name) for name in unresponsive]
+        if enough and not (await_writer and _writer_name(agents) in missing):
+            break
+    if enough:
+        return agents
     raise OutOfOrder(
         f"no member agent responds on {', '.join(unresponsive) or 'any node'}; run notebook 07 first",
         where=", ".join(unresponsive),
@@ -151,5 +159,25 @@ def ask_agents(book: Book, *, require_all: bool = True) -> Mapping[str, AgentSta
 
 def writer_among(params: Params, agents: Mapping[str, AgentStatus]) -> str:
     """Return the writer's node according to the latest known election, or an empty string if there is none."""
+    return next((node for node in agents if member_name(params, node) == _writer_name(agents)), "")
+
+
+def _writer_name(agents: Mapping[str, AgentStatus]) -> str:
     newest = max(agents.values(), key=lambda status: status.term)
-    return next((node for node in agents if newest.term and member_name(params, node) == newest.writer_is), "")
+    return newest.writer_is if newest.term else ""
+
+
+def find_writer(book: Book) -> tuple[str, Mapping[str, AgentStatus]]:
+    """Return the writer's node and the status of each agent that responds.
+
+    Without the endpoint, every member accepts writes, and the first Synced one is used.
+
+    Raises:
+        WorldError: No member accepts writes.
+    """
+    agents = ask_agents(book, require_all=False, await_writer=True)
+    elected = any(agent.term for agent in agents.values())
+    synced = (node for node, agent in agents.items() if agent.reader)
+    if node := writer_among(book.params, agents) if elected else next(synced, ""):
+        return node, agents
+    raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)

@@ -17,7 +17,7 @@ from swarmbook.base.secrets import Secret, mask
 from swarmbook.base.text import shell_quoted
 from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import ask_agents, writer_among
+from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.ssh.hosts import ChangeRefused, Host
 
@@ -34,7 +34,7 @@ def query(
         for name, node in nodes.items():
             frames[node].insert(0, "member", name, allow_duplicates=True)
         return pandas.concat(frames.values(), ignore_index=True)
-    node = _writer_node(book) if member == "writer" else nodes.get(member, member)
+    node = find_writer(book)[0] if member == "writer" else nodes.get(member, member)
     if node not in nodes.values():
         raise UsageError(
             f"there is no member {member}",
@@ -43,16 +43,6 @@ def query(
             code=Code.NODE_UNKNOWN,
         )
     return _query_member(book, book.fleet[node], statement, args, read_only)
-
-
-def _writer_node(book: Book) -> str:
-    """Return the writer's node. Without the endpoint, every member accepts writes, and the first Synced one is used."""
-    reports = ask_agents(book, require_all=False)
-    elected = any(report.term for report in reports.values())
-    synced = (node for node, report in reports.items() if report.reader)
-    if node := writer_among(book.params, reports) if elected else next(synced, ""):
-        return node
-    raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
 
 
 def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: bool) -> pandas.DataFrame:

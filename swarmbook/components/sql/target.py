@@ -12,7 +12,7 @@ from swarmbook.agent.paths import SOCKET
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
+from swarmbook.components.galera.agents import AgentStatus, find_writer
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.sql.server import Server, connect_through_pipe
 from swarmbook.ssh.commands import sh
@@ -118,10 +118,7 @@ def required_space(size: int, binlog_days: int) -> int:
 @contextlib.contextmanager
 def open_target(book: Book) -> Iterator[Target]:
     """Connect to the writer, or to the first Synced member if no writer is elected."""
-    agents = ask_agents(book, require_all=False)
-    synced = (name for name, agent in agents.items() if agent.reader and not agent.term)
-    if not (node := writer_among(book.params, agents) or next(synced, "")):
-        raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
+    node, agents = find_writer(book)
     command = ["docker", "exec", "-i", agents[node].container, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
     with connect_through_pipe(book.fleet[node], command, f"the member on {node}", book.params.backup_timeout) as server:
         server.rows("SET SESSION wsrep_sync_wait = 1, wait_timeout = 31536000")

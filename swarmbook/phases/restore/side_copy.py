@@ -12,7 +12,7 @@ from swarmbook.components.backup.fetch import cleanup_command, fetch, require_fr
 from swarmbook.components.backup.repository import repository_of
 from swarmbook.components.backup.table_copy import Database, copy_tables
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
-from swarmbook.components.galera.agents import ask_agents, writer_among
+from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
 from swarmbook.components.images.delivery import deployed_image
@@ -65,9 +65,8 @@ class RestoreCopy(Step[_CopyState, Params]):
         params = book.params
         if not params.restore_only:
             raise UsageError("restore_only is empty", next="swarmbook restore PARAMS --only DATABASE.TABLE")
-        agents = ask_agents(book, require_all=False)
-        node = writer_among(params, agents) or next((name for name, agent in agents.items() if agent.reader), "")
-        if not node or agents[node].read_only:
+        node, agents = find_writer(book)
+        if agents[node].read_only:
             raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
         state = restore.observe(book)
         snapshot = selected_snapshot(restore.want(book, state), state)

@@ -25,6 +25,7 @@ from paramiko import HostKeys
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, LoginRefused, SwarmbookError, WorldError
 from swarmbook.base.secrets import MASK, register
+from swarmbook.base.wait import wait_for
 from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.ssh import hosts
@@ -310,8 +311,7 @@ def test_the_connection_survives_a_message_that_is_delayed_until_its_channel_has
         end_of_input = channel._send_eof()  # the first half of shutdown_write()
         channel.eof_sent = False
     channel.sendall(b"x")
-    while not channel.closed:
-        time.sleep(0.01)
+    wait_for("the channel is closed", lambda: (channel.closed, ""), timeout_s=120, first_s=0.01)
     host.run("true")  # after a round trip, sshd has freed the channel
     channel.transport._send_user_message(end_of_input)
     assert host.run("echo up").stdout == "up\n"

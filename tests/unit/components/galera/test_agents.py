@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.agents import AgentStatus, ask_agents
+from swarmbook.components.galera.agents import AgentStatus, ask_agents, find_writer
 from swarmbook.params import Params
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
@@ -33,3 +33,13 @@ def test_a_missing_agent_is_an_error_only_if_all_are_required():
     assert len(book.fleet["sw1"].asked) == 1
     with raises(Code.OUT_OF_ORDER, "sw1"):
         ask_agents(book)
+
+
+def test_a_slow_writer_is_found_without_waiting_for_a_slow_reader():
+    status = AgentStatus("0123456789ab", reader=True, term=2, writer_is="galera-sw1")
+    assert find_writer(book_of(sw1=[None, status], sw2=[status]))[0] == "sw1"
+    book = book_of(sw1=[status], sw2=[None])
+    assert find_writer(book) == ("sw1", {"sw1": status})
+    assert len(book.fleet["sw2"].asked) == 1
+    with raises(Code.MEMBER_DOWN):
+        find_writer(book_of(sw1=[None], sw2=[status]))
