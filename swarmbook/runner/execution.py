@@ -27,8 +27,6 @@ from swarmbook.runner.watchdog import Watchdog, poll_periodically
 
 AUTOSAVE_S = 2.0
 _TICK_S = 1.0
-#: The tags of the cells that change nothing. Their status and output are saved by the autosave, or with a later cell.
-_READ_ONLY_TAGS = ({"parameters"}, {"injected-parameters"}, {"bootstrap", "inspect"}, {"bootstrap", "explore"})
 
 
 class Listener(Protocol):
@@ -166,12 +164,6 @@ class Execution:
         if self.path is not None:
             save_notebook(self.nb, self.path, compact=self.nb.metadata.papermill["status"] == RUNNING)
 
-    def save_status(self, cell: Any) -> None:
-        """Save the notebook after a cell's status has changed, unless the cell is read-only."""
-        self.unsaved = True
-        if set(cell.metadata.get("tags", [])) not in _READ_ONLY_TAGS:
-            self.save()
-
     def stream_mask(self, name: str) -> StreamMask:
         """Return the filter that masks secrets in the current cell's standard output or error."""
         return self.stream_masks.setdefault(name, StreamMask())
@@ -281,13 +273,13 @@ class Execution:
                 continue
             self.current_index = index
             cell.metadata.papermill.update(status=RUNNING, exception=False)
-            self.save_status(cell)
+            self.save()
             self.notify("cell_started", cell, index, total)
             status = await self.run_code_cell(index, cell, since)
             self.set_status(cell, status, since)
             self.current_index = None
             try:
-                self.save_status(cell)
+                self.save()
             finally:
                 self.notify("cell_finished", cell, index, total, status, cell.metadata.papermill["duration"])
             if status != COMPLETED or self.exited:

@@ -286,8 +286,7 @@ def test_a_running_notebook_is_autosaved_even_if_its_listener_raises_errors(
     assert book.statuses(out, "a") == ["completed", "completed"]
 
 
-@pytest.mark.parametrize(("tags", "status"), [(["bootstrap", "explore"], "pending"), (["explore"], "running")])
-def test_only_a_read_only_cell_starts_without_a_save(book: Any, tmp_path: Path, tags: list[str], status: str) -> None:
+def test_even_a_read_only_cell_is_saved_as_running_before_it_starts(book: Any, tmp_path: Path) -> None:
     out, seen = tmp_path / "out.ipynb", []
 
     class Listener:
@@ -295,10 +294,10 @@ def test_only_a_read_only_cell_starts_without_a_save(book: Any, tmp_path: Path, 
             seen.append([each.metadata.papermill.status for each in nbformat.read(out, as_version=4).cells])
 
     nb = nbformat.read(path := book.notebook("a", "1", "2"), as_version=4)
-    nb.cells[0].metadata.tags = tags
+    nb.cells[0].metadata.tags = ["bootstrap", "explore"]
     nbformat.write(nb, path)
     run(path, out, listener=Listener())
-    assert seen == [[status, "pending"], ["completed", "running"]]
+    assert seen == [["running", "pending"], ["completed", "running"]]
 
 
 def test_papermill_accepts_a_relative_path_inside_a_running_event_loop(
