@@ -277,15 +277,14 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
 
-    def until(self, what: str, probe: Callable[[], tuple[bool, T]], timeout_s: float = 90.0) -> T:
+    def until(self, what: str, probe: Callable[[], tuple[bool, T]]) -> T:
         """Wait until a precondition for injecting the fault holds.
 
         Raises:
             WaitTimeout: The condition never held, so the fault was not injected.
         """
-        return wait_for(
-            what, probe, timeout_s=timeout_s, where=", ".join(self.nodes), next="swarmbook status PARAMS", slowest_s=0.5
-        )
+        timeout_s, where = self.book.params.wait_timeout, ", ".join(self.nodes)
+        return wait_for(what, probe, timeout_s=timeout_s, where=where, next="swarmbook status PARAMS", slowest_s=0.5)
 
     def sql_in_background(self, node: str, sql: str) -> None:
         """Execute SQL on a member in the background, ignoring the outcome."""

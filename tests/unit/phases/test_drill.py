@@ -152,3 +152,9 @@ def test_the_results_page_matches_the_recorded_drills() -> None:
     missing = {fault.description for name, fault in FAULTS.items() if name not in {one.fault for one in results}}
     assert all(f"- {what}. Not yet" in render_page(results, data["machine"], data["date"]) for what in missing)
     assert asdict(results[0]) == {**data["drills"][0], "wrong": tuple(data["drills"][0]["wrong"])}
+
+
+def test_a_drill_waits_for_its_fault_as_long_as_wait_timeout_allows(monkeypatch):
+    monkeypatch.setattr("swarmbook.phases.drill.lab.wait_for", lambda *_, timeout_s, **__: timeout_s)
+    lab = SimpleNamespace(book=SimpleNamespace(params=Params(wait_timeout=600)), nodes=["sw1"])
+    assert DrillLab.until(lab, "the commit is set aside", lambda: (False, "")) == 600
