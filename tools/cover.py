@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -93,6 +94,9 @@ def main(arguments: Sequence[str]) -> int:
         subprocess.run(["git", "clone", "-q", ROOT, clone], check=True)
         for environment in ROOT.glob(".venv*"):
             (clone / environment.name).symlink_to(environment)
+        # Keep the modification times, or else make would reinstall the shared environments.
+        for name in subprocess.check_output(["git", "ls-files", "*.toml", "*.txt"], cwd=clone, text=True).splitlines():
+            shutil.copystat(ROOT / name, clone / name)
         settings.write_text(_SETTINGS.format(clone=clone, data=data))
         with _receive_container_lines(clone, coverage.CoverageData(data, suffix="containers")):
             command = [sys.executable, "-m", "coverage", "run", f"--rcfile={settings}", "-m", "pytest", *arguments]
