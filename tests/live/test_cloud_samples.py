@@ -112,6 +112,7 @@ def test_the_ec2_sample_builds_and_cancels_a_single_node_cluster(ec2):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(2400)
 def test_the_ec2_sample_supports_build_node_replacement_and_cancel(ec2):
     lab, cloud = ec2
     lab.params["ec2_ssh_from"] = [f"{cloud.control_host}/32"]
@@ -124,6 +125,7 @@ def test_the_ec2_sample_supports_build_node_replacement_and_cancel(ec2):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(2400)
 def test_the_softlayer_sample_supports_build_node_replacement_and_cancel(make_lab):
     lab = shipped(make_lab, "softlayer.yaml", sl_endpoint="rehearsal")
     build(lab)
