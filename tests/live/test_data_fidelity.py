@@ -76,6 +76,18 @@ def test_a_copy_that_differs_from_the_backup_is_not_reported_as_complete(lab):
     assert root(lab, "SELECT d FROM altered.dates") == "0000-00-00"
 
 
+def test_a_restore_replaces_an_incomplete_copy_but_not_a_complete_one(lab):
+    root(
+        lab,
+        "CREATE TABLE app.plain (id INT PRIMARY KEY) SELECT 1 id; CREATE TABLE app.other (id INT PRIMARY KEY);"
+        "CREATE DATABASE partial COMMENT 'swarmbook: incomplete restore'; CREATE TABLE partial.old (id INT PRIMARY KEY)",
+    )
+    lab.book("backup").expect(0)
+    lab.book("restore", "--only", "app.plain", "--into", "partial").expect(0)
+    lab.book("restore", "--only", "app.other", "--into", "partial").refused(2, "--into NAME")
+    assert root(lab, "SHOW TABLES FROM partial; SELECT id FROM partial.plain").split() == ["plain", "1"]
+
+
 @pytest.mark.parametrize(
     "statements",
     [

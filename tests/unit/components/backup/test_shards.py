@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -14,6 +15,8 @@ from swarmbook.components.backup.binlog import Reader
 from swarmbook.components.backup.fetch import read_segment
 from swarmbook.components.backup.repository import contents_to_restore
 from swarmbook.model.pitr import RecoveryTarget, plan_restore
+from swarmbook.params import Params
+from swarmbook.phases.backup import step
 from swarmbook.testing.errors import raises
 from tests.live.conftest import until
 from tests.unit.servers import listening
@@ -103,3 +106,30 @@ def test_a_restore_lists_old_shards_only_if_its_target_needs_them(home, reposito
         len(contents_to_restore(book, target, "lab/galera").segments) for target in ("", "7-7-1", "7-7-0", earlier)
     ]
     assert listed == [8, 8, 12, 12]
+
+
+def test_data_that_an_interrupted_removal_left_in_a_shard_is_deleted_later(home, repository):
+    fill_repository(home / "db", 12, 4, timedelta(hours=12))
+    segments, oldest = repository.contents().segments, min(home.glob("db/archive-*"))
+    repository.shard(oldest.name)._call_checked("forget", *(each.id.partition("@")[0] for each in segments[4:8]))
+    assert list(oldest.glob("data/*/*"))
+    repository.forget([segments[8].id])
+    assert not list(oldest.glob("data/*/*"))
+    assert repository.contents().segments == segments[:4] + segments[9:] and not repository.check()
+
+
+def test_maintenance_deletes_only_the_expired_backups_and_segments_of_its_own_cluster(home, repository, monkeypatch):
+    monkeypatch.setattr(step, "repository_of", lambda _: repository)
+    fill_repository(home / "db", 14, 7, timedelta(hours=12))
+    before, now = repository.contents(), datetime.now(timezone.utc)
+    params = Params.model_construct(with_backups=True, backup_days=5, archive_days=2, backup_hours=21)
+    seen = step.RepositoryState(
+        "db", True, now, before.snapshots, before.segments, owner=before.snapshots[0].owner, takes_backup=False
+    )
+    maintenance = step.TakeBackup()
+    assert maintenance.plan(params, replace(seen, owner="another")) == []
+    maintenance.apply(None, params, seen, maintenance.plan(params, seen))
+    after = repository.contents()
+    assert len(before.snapshots) == 8 and after.snapshots == before.snapshots[-5:]
+    assert after.segments == before.segments[-7:], "2 days and two backup intervals are kept"
+    assert all(each.complete for each in after.snapshots) and not repository.check()
