@@ -177,6 +177,9 @@ def find_writer(book: Book) -> tuple[str, Mapping[str, AgentStatus]]:
     """
     agents = ask_agents(book, require_all=False, await_writer=True)
     elected = any(agent.term for agent in agents.values())
+    if elected and not writer_among(book.params, agents):
+        # The members may have replaced the writer while its agent was awaited.
+        agents = ask_agents(book, require_all=False)
     synced = (node for node, agent in agents.items() if agent.reader)
     if node := writer_among(book.params, agents) if elected else next(synced, ""):
         return node, agents

@@ -43,3 +43,9 @@ def test_a_slow_writer_is_found_without_waiting_for_a_slow_reader():
     assert len(book.fleet["sw2"].asked) == 1
     with raises(Code.MEMBER_DOWN):
         find_writer(book_of(sw1=[None], sw2=[status]))
+
+
+def test_a_writer_that_is_elected_while_the_previous_one_hangs_is_found():
+    before = AgentStatus("0123456789ab", reader=True, term=2, writer_is="galera-sw1")
+    after = AgentStatus("0123456789ab", writer=True, reader=True, term=3, writer_is="galera-sw2")
+    assert find_writer(book_of(sw1=[None], sw2=[before, after])) == ("sw2", {"sw2": after})
