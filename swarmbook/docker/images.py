@@ -63,10 +63,10 @@ def labelled_images(engine: Engine, label: str) -> list[Image]:
     ]
 
 
-def remove_image(engine: Engine, image: Image) -> None:
-    """Remove an image with all its tags."""
-    with engine.request(f"docker rmi {image.names[0]}"):
-        engine.client.api.remove_image(image.id, force=True)
+def remove_image(engine: Engine, name: str) -> None:
+    """Remove a tag or an untagged image. Layers stay while another tag, image or running container needs them."""
+    with engine.request(f"docker rmi {name}"):
+        engine.client.api.remove_image(name, force=True)
 
 
 def tag_image(engine: Engine, image: str, tag: str) -> None:

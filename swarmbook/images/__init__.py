@@ -158,8 +158,11 @@ def remove_images(engine: Engine) -> list[str]:
     """
     removed = [f"container {reader}" for reader in remove_reader_containers(engine)]
     for image in labelled_images(engine, LABEL):
-        remove_image(engine, image)
-        removed += image.names
+        # The user's own images inherit the label if they are built from one of these.
+        for name in image.names:
+            if name.startswith(PREFIX) or not image.tags:
+                remove_image(engine, name)
+                removed.append(name)
     return sorted(removed)
 
 

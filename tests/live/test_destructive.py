@@ -81,6 +81,19 @@ def test_retention_deletes_only_the_oldest_backup(lab):
     assert len(taken[0]) == len(taken[1]) == 1 and taken[0] != taken[1]
 
 
+def test_prune_keeps_the_users_images_and_tags(lab):
+    # A node's engine takes the place of the control host's, whose images the other tests need.
+    machine = lab.machine("x1")
+    listing = "docker images --filter label=swarmbook.image --format '{{.Repository}}:{{.Tag}}' | sort"
+    built = machine.sh(listing).split()
+    machine.sh(f"docker tag {built[0]} mine:tagged && docker commit $(docker create {built[-1]} true) mine:derived")
+    assert machine.sh(listing).split() == [*built, "mine:derived", "mine:tagged"]
+    socket = f"unix:///proc/{machine.inspect()['State']['Pid']}/root/run/docker.sock"
+    done = lab.swarmbook("prune", "--json", env={"DOCKER_HOST": socket}).expect(0)
+    assert done.json == {"removed": built, "engine_stopped": False}
+    assert [name for name in machine.sh(listing).split() if "<none>" not in name] == ["mine:derived", "mine:tagged"]
+
+
 def test_undo_storage_wipes_the_disk_only_after_confirmation(lab):
     machine = lab.machine("x1")
     lab.book("destroy", undo_storage=True).expect(2, "DESTROY")

@@ -1,13 +1,18 @@
-"""Installing packages on this computer: apt's locks are awaited, and its messages are preserved."""
+"""Installing packages on this computer, and stopping its Docker Engine."""
 
 from __future__ import annotations
 
+import shutil
+import subprocess
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
+from swarmbook.docker import host_engine
+from swarmbook.docker.api import Engine
 
 # Import the real function here, because conftest.py replaces it so that no test installs anything.
 from swarmbook.docker.host_engine import install_packages
@@ -52,3 +57,16 @@ def test_apt_failures_other_than_a_held_lock_are_not_retried(apt: Path) -> None:
     with raises(Code.ENGINE_UNAVAILABLE, "docker.io", "apt-get update") as caught:
         install_packages(["docker.io"])
     assert "Unable to locate" in str(caught.value.seen)
+
+
+@pytest.mark.parametrize("docker_host, stopped", [("", True), ("unix:///another.sock", False)])
+def test_the_started_engine_is_not_stopped_because_another_one_is_idle(tmp_path, monkeypatch, docker_host, stopped):
+    idle = Mock()
+    idle.containers.list.return_value = idle.api.containers.return_value = []
+    monkeypatch.setattr(host_engine, "local_engine", lambda: Engine(idle, "here"))
+    monkeypatch.setattr(host_engine, "_PID_FILE", tmp_path / "pid")
+    monkeypatch.setenv("DOCKER_HOST", docker_host)
+    with subprocess.Popen([shutil.copy("/bin/cat", tmp_path / "dockerd")], stdin=subprocess.PIPE) as process:
+        (tmp_path / "pid").write_text(str(process.pid))
+        assert host_engine.stop_own_engine() is stopped
+        assert (process.poll() is not None) is stopped
