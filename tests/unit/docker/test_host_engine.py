@@ -65,7 +65,7 @@ def test_the_started_engine_is_not_stopped_because_another_one_is_idle(tmp_path,
     idle.containers.list.return_value = idle.api.containers.return_value = []
     monkeypatch.setattr(host_engine, "local_engine", lambda: Engine(idle, "here"))
     monkeypatch.setattr(host_engine, "_PID_FILE", tmp_path / "pid")
-    monkeypatch.setenv("DOCKER_HOST", docker_host)
+    monkeypatch.setattr(host_engine, "local_engine_environment", lambda: {"DOCKER_HOST": docker_host})
     with subprocess.Popen([shutil.copy("/bin/cat", tmp_path / "dockerd")], stdin=subprocess.PIPE) as process:
         (tmp_path / "pid").write_text(str(process.pid))
         assert host_engine.stop_own_engine() is stopped
