@@ -213,6 +213,9 @@ def read_only(cursor):
 def test_a_backup_does_not_close_the_sessions_of_readers(lab):
     with readers(lab, 6) as cursors:
         lab.book("backup", "--verify").expect(0)
+        # The backup of a small database holds its lock for less than a second, so also hold it for longer.
+        lock = "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT; DO SLEEP(4); SHOW STATUS LIKE 'wsrep_local_state'"
+        assert root(lab, NODES[NODES.index(writer(lab)) - 1], lock).split()[-1] == "2"  # Donor/Desynced
         assert all(map(read_only, cursors))
 
 
