@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
+from collections.abc import Iterator
 
 from swarmbook.agent.external_source import CA_FILE, LOGIN_FILE, PREFIX, REPLICA_CONTROL_LOCK
 from swarmbook.agent.replica import CREATE_TABLE, highest_gtids
@@ -22,6 +24,8 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
 
 RESTART_HINT = "to copy the data again, repeat the command with --stage abandon, and then with --stage replicate"
+#: Galera aborted the replica's transaction, because of a conflict or a loss of quorum. The agent restarts the replica.
+_TEMPORARY_ERRORS = (1047, 1213)
 
 
 def table_patterns(databases: list[str]) -> str:
@@ -105,7 +109,7 @@ def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
     def advanced() -> tuple[bool, str]:
         status = server.first_row("SHOW SLAVE STATUS")
         errors = status.get("Last_SQL_Errno"), status.get("Last_IO_Errno")
-        if errors[0] or errors[1] == 1236:
+        if (errors[0] and errors[0] not in _TEMPORARY_ERRORS) or errors[1] == 1236:
             raise WorldError(
                 "the cluster cannot apply a change" if errors[0] else "the source no longer has the binary logs that the cluster needs",
                 where=target.node, seen=f"replication error {errors[0] or errors[1]}", next=RESTART_HINT,
@@ -142,6 +146,15 @@ def wait_for_replica(target: Target) -> None:
     )  # fmt: skip
 
 
+@contextlib.contextmanager
+def replica_paused(server: Server) -> Iterator[None]:
+    """Stop the replica, and hold the lock that keeps the agent from restarting it. The session's end also releases it."""
+    server.rows("DO GET_LOCK(%s, 10)", REPLICA_CONTROL_LOCK)
+    server.rows("STOP SLAVE")
+    yield
+    server.rows("DO RELEASE_LOCK(%s)", REPLICA_CONTROL_LOCK)
+
+
 def compare_live(source: Source, target: Target) -> int:
     """Compare all rows while the source accepts writes, and return the number of tables.
 
@@ -150,20 +163,18 @@ def compare_live(source: Source, target: Target) -> int:
     server = target.server
     catch_up(target, source.server.value("SELECT @@gtid_binlog_pos"))
     wait_for_replica(target)
-    # The agent restarts a stopped replica, but not while this session holds the lock.
-    server.rows("DO GET_LOCK(%s, 10)", REPLICA_CONTROL_LOCK)
-    server.rows("STOP SLAVE")
     # Make the source member catch up first, because the replica may have read from another member that is further
     # ahead.
     if source.is_galera:
         source.server.rows("SET SESSION wsrep_sync_wait = 1")
-    with snapshot(source, live=True) as (position, tables):
-        server.rows("START SLAVE UNTIL master_gtid_pos = %s", position)
-        catch_up(target, position)
-        server.rows("STOP SLAVE")
-        server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-        server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
-        server.rows("DO RELEASE_LOCK(%s)", REPLICA_CONTROL_LOCK)
+    with contextlib.ExitStack() as stack:
+        with replica_paused(server):
+            position, tables = stack.enter_context(snapshot(source, live=True))
+            server.rows("START SLAVE UNTIL master_gtid_pos = %s", position)
+            catch_up(target, position)
+            server.rows("STOP SLAVE")
+            server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+            server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
         expected = checksums(tables)
     require_equal(expected, target, RESTART_HINT)
     server.rows("COMMIT")

@@ -270,7 +270,10 @@ def _cut_over(source: Source, target: Target, seen: MigrationState) -> None:
     if progress.stage != "cutover":
         compared = replication.compare_live(source, target)
         # The events cannot run yet, because the event scheduler starts only when the cluster becomes writable.
-        copy_events(source, target, progress.event_statuses)
+        # Galera aborts the replica's transaction if an event is created in the same database.
+        with replication.replica_paused(target.server):
+            copy_events(source, target, progress.event_statuses)
+        replication.wait_for_replica(target)
         stopped_at, final = cutover.fence_source(target.book, target)
         # From here on, a failure leaves the source read-only, because the cluster may already accept writes.
         progress = MigrationProgress(
