@@ -175,7 +175,8 @@ def _wait_for_engine(probe: Callable[[], tuple[bool, Engine | None]], timeout_s:
 
 def stop_own_engine(timeout_s: float = 30) -> bool:
     """Stop the engine that :func:`ensure_engine` started, unless a container is running. Return True if it stopped."""
-    if local_engine_environment().get("DOCKER_HOST"):  # Another engine cannot tell what is running on this one.
+    # With DOCKER_HOST set, the check below could list the containers of a different engine.
+    if local_engine_environment().get("DOCKER_HOST"):
         return False
     engine = local_engine()
     if not _PID_FILE.exists() or engine is None or Containers(engine).any_running():
