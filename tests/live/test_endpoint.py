@@ -433,6 +433,33 @@ def test_a_writer_that_becomes_a_donor_hands_over_its_role(lab: Lab, load: Calla
     running.assert_no_commit_lost()
 
 
+@pytest.mark.long
+def test_a_writer_keeps_its_sessions_while_it_catches_up_after_being_a_donor(lab):
+    lab.ensure_built()
+    first = writer(lab)
+    others = [node for node in NODES if node != first]
+    toggle = "yes 'SET GLOBAL wsrep_desync = 1; SET GLOBAL wsrep_desync = 0;' | head -n 200"
+
+    def polls_in_state_joined():
+        return lab.machine(first).sh(f"docker logs {container(lab, first)} 2>&1").count(": Joined, ")
+
+    def agent_saw_state_joined():
+        lab.machine(first).sh(f"{toggle} | docker exec -i {container(lab, first)} mariadb")
+        return polls_in_state_joined() > before
+
+    before = polls_in_state_joined()
+    with contextlib.ExitStack() as stack:
+        for node in others:  # no other member may take over the role
+            inside(lab, node, "mariadb -e 'SET GLOBAL wsrep_desync = 1'")
+            stack.callback(inside, lab, node, "mariadb -e 'SET GLOBAL wsrep_desync = 0'")
+            until(lambda node=node: agent_status(lab, node).get("reader") is False)
+        cursor = stack.enter_context(connect(lab, first, WRITER)).cursor()
+        until(agent_saw_state_joined)
+        cursor.execute("SELECT @@read_only")
+        assert cursor.fetchone() in ((0,), ("OFF",))
+    assert writer(lab) == first
+
+
 def test_the_kill_drill_passes(lab: Lab) -> None:
     """CI runs this one drill. test_drills.py runs all of them."""
     lab.ensure_built()
