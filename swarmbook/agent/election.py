@@ -56,7 +56,7 @@ class Observation:
 
     Args:
         primary: The member is ready and in the primary component.
-        donor: The member is a donor or desynced, so it serves but may lag.
+        donor: The member is a donor, is desynced, or is catching up afterwards. It serves, but may lag.
         view: The known members of its component.
         row: The election row, or None if notebook 20 has not been run.
         row_is_current: The row was read with ``wsrep_sync_wait`` in the current view.

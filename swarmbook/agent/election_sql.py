@@ -94,7 +94,8 @@ class ElectionClient:
             MemberId(status["wsrep_gcomm_uuid"], self._name),
             primary=tables_readable and status["wsrep_cluster_status"] == "Primary" and status["wsrep_ready"] == "ON",
             synced=state == "Synced",
-            donor=state == "Donor/Desynced",
+            # A donor is Joined until it has caught up. So is a joiner, but a joiner is not ready yet.
+            donor=state == "Donor/Desynced" or (state == "Joined" and status["wsrep_ready"] == "ON"),
             read_only=values.get("read_only") not in ("0", "OFF"),
             view=tuple(MemberId(each[1], each[2]) for each in members),
             row=ElectionRow(
