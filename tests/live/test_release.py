@@ -58,6 +58,9 @@ def test_make_release_builds_signed_artifacts_and_a_working_ci_image(tmp_path: P
     made = sh(f"git clone -q {ROOT} {clone} && ssh-keygen -q -t ed25519 -N '' -C maker -f {key}", tmp_path)
     assert made.returncode == 0, made.stderr
     who = {f"GIT_{who}_{what}": "maker" for who in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}
+    # Right after a release, the changelog has no unreleased entries.
+    noted = sh("sed -i '/^## Unreleased$/a - A change.' CHANGELOG.md && git commit -qam 'Add a change'", clone, **who)
+    assert noted.returncode == 0, noted.stderr
     before = sh("git rev-parse HEAD", clone).stdout
 
     refused = sh(f"make release VERSION=nothing SIGNING_KEY={key} PYTHON={sys.executable}", clone, **who)
