@@ -59,6 +59,7 @@ def count_rows(lab: Lab) -> int:
     return int(ask(lab, NODES[0], "SELECT COUNT(*) FROM app.rows_written")[0][0])
 
 
+@pytest.mark.long
 def test_all_members_resume_automatically_after_a_power_cut(lab: Lab) -> None:
     lab.ensure_built()
     with Writer(lab, NODES) as writer:
