@@ -69,7 +69,7 @@ def drill(book: Book) -> CheckTable:
     )
     data = json.dumps(asdict(outcome.result), indent=2)
     book.keep_files({"drill.svg": svg + "\n", "drill.json": data + "\n"})
-    return CheckTable([*result_checks(outcome.result), *outcome.checks.checks])
+    return CheckTable([*result_checks(outcome.result, len(book.params.members())), *outcome.checks.checks])
 
 
 def drill_chart(outcome: DrillResult) -> str:
@@ -77,12 +77,14 @@ def drill_chart(outcome: DrillResult) -> str:
     return draw_workload(outcome.workload.counters, title=FAULTS[outcome.result.fault].description)
 
 
-def result_checks(result: Result) -> list[Check]:
+def result_checks(result: Result, members: int = 3) -> list[Check]:
     """Convert a drill's results to checks.
 
     A check fails if the fault was not injected, writes paused for too long, or the cluster did not fully recover.
+    The pause has no limit with two ``members``, because they cannot fail over: losing one loses quorum.
     """
-    target_s, limit_s = FAULTS[result.fault].target_s, FAULTS[result.fault].limit_s
+    fault = FAULTS[result.fault]
+    target_s, limit_s = (fault.target_s, fault.limit_s) if members > 2 else (None, None)
     in_time = limit_s is None or result.gap_s <= limit_s
     gap = f"{target_s:g} s are wanted" if target_s and in_time else f"at most {limit_s:g} s" if limit_s else "-"
     return [

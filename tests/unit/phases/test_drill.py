@@ -125,6 +125,11 @@ def test_a_drill_fails_if_the_cluster_does_not_recover() -> None:
     assert [row.seen for row in bad] == ["no: sw2: no answer"]
 
 
+@pytest.mark.parametrize(("members", "passes"), [(2, True), (3, False)])
+def test_a_long_write_pause_fails_a_drill_only_if_the_cluster_can_fail_over(members, passes):
+    assert all(row.ok for row in result_checks(replace(RESULT, gap_s=15.5), members)) == passes
+
+
 def test_a_drill_fails_if_the_fault_was_not_injected() -> None:
     bad = [row for row in result_checks(replace(RESULT, not_done="no iptables: sh: not found")) if not row.ok]
     assert [(row.name, row.seen) for row in bad] == [("the fault was done", "no iptables: sh: not found")]
