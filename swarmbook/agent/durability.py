@@ -17,6 +17,5 @@ def desired_value(state: str, current: str) -> str:
     """Return the correct ``innodb_flush_log_at_trx_commit`` for a ``wsrep_local_state_comment`` and current value."""
     if state.startswith("Joining"):
         return FLUSH_EACH_SECOND
-    # State Joined is ambiguous, so keep the current value: the member is either a joiner that is still catching up, or
-    # a former donor that must stay durable.
+    # A joiner keeps its current value until it has caught up.
     return current if state == "Joined" else FLUSH_EACH_COMMIT

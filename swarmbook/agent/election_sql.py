@@ -85,7 +85,9 @@ class ElectionClient:
         # error, the election row and the replication source are unknown.
         tables_readable = all(error.startswith(("ERROR 1049", "ERROR 1146")) for error in errors)
         state = status["wsrep_local_state_comment"]
-        self._update_durability(state, values.get(durability.FLUSH_VARIABLE, ""))
+        # A former donor is Joined until it has caught up. So is a joiner, but only the donor has wsrep_ready on.
+        donor = state == "Donor/Desynced" or (state == "Joined" and status["wsrep_ready"] == "ON")
+        self._update_durability("Donor/Desynced" if donor else state, values.get(durability.FLUSH_VARIABLE, ""))
         view = f"{status['wsrep_gcomm_uuid']} {status['wsrep_cluster_conf_id']}"
         if causal and tables_readable:
             self._causal_view = view
@@ -94,8 +96,7 @@ class ElectionClient:
             MemberId(status["wsrep_gcomm_uuid"], self._name),
             primary=tables_readable and status["wsrep_cluster_status"] == "Primary" and status["wsrep_ready"] == "ON",
             synced=state == "Synced",
-            # A donor is Joined until it has caught up. So is a joiner, but a joiner is not ready yet.
-            donor=state == "Donor/Desynced" or (state == "Joined" and status["wsrep_ready"] == "ON"),
+            donor=donor,
             read_only=values.get("read_only") not in ("0", "OFF"),
             view=tuple(MemberId(each[1], each[2]) for each in members),
             row=ElectionRow(

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
-from swarmbook.agent.durability import FLUSH_EACH_COMMIT, FLUSH_EACH_SECOND, desired_value
+from swarmbook.agent.durability import FLUSH_EACH_COMMIT, FLUSH_EACH_SECOND, FLUSH_VARIABLE, desired_value
+from swarmbook.agent.election_sql import ElectionClient
 
 
 @pytest.mark.parametrize(
@@ -27,3 +30,16 @@ def test_commits_are_durable_except_while_joining(states: list[str], values: lis
         current = desired_value(state, current)
         actual.append(current)
     assert actual == values
+
+
+@pytest.mark.parametrize(("ready", "serves"), [("ON", True), ("OFF", False)])
+def test_a_joined_member_serves_only_if_it_is_ready_and_then_flushes_each_commit(ready, serves):
+    statements = []
+
+    def query(*sent):
+        statements.extend(sent)
+        status = {"wsrep_local_state_comment": "Joined", "wsrep_cluster_status": "Primary", "wsrep_ready": ready}
+        return [] if len(sent) == 1 else [*map(list, status.items()), [FLUSH_VARIABLE, FLUSH_EACH_SECOND]]
+
+    assert ElectionClient(SimpleNamespace(query=query), "galera-sw1").poll(causal=False).serves == serves
+    assert (f"SET GLOBAL {FLUSH_VARIABLE} = {FLUSH_EACH_COMMIT};" in statements) == serves
