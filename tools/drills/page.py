@@ -27,7 +27,7 @@ Measured with {machine}
 {seeds}
 
 - **Detected**: the time until an unaffected member saw the membership change.
-- **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the cluster has only two members, or the fault takes two, changes the schema or is a large transaction.
+- **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the fault costs the cluster its quorum, takes two members, changes the schema or is a large transaction.
 - **Slowest transaction**: includes any retry. The client waits up to 15 s for each response.
 - **Recovered**: the time until all members served again.
 - **Stale reads**: reads that missed an already acknowledged commit.

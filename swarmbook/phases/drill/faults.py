@@ -368,6 +368,11 @@ FAULTS: Mapping[str, Fault] = {
     ),
 }  # fmt: skip
 
+#: The faults in which no member is lost. Only in these do two members keep quorum.
+KEEPS_QUORUM = frozenset(
+    {"switch", "stop", "consul", "consul-leader", "hung-agent", "hung-proxy", "dump", "handover", "read-lock", "definer", "cpu"}
+)  # fmt: skip
+
 #: Faults that a drill cannot inject into containers, each with the reason.
 UNCOVERED_FAULTS: Mapping[str, str] = {
     "Clock jumps": "Lab nodes share the control host's clock.",

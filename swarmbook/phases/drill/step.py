@@ -12,7 +12,7 @@ from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
 from swarmbook.components.workload.run import draw_workload
 from swarmbook.model.checks import Check, CheckTable, Table
-from swarmbook.phases.drill.faults import FAULTS
+from swarmbook.phases.drill.faults import FAULTS, KEEPS_QUORUM
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import DrillResult, Result, run_drill
 from swarmbook.render.widgets import is_interactive_kernel
@@ -81,10 +81,11 @@ def result_checks(result: Result, members: int = 3) -> list[Check]:
     """Convert a drill's results to checks.
 
     A check fails if the fault was not injected, writes paused for too long, or the cluster did not fully recover.
-    The pause has no limit with two ``members``, because they cannot fail over: losing one loses quorum.
+    The pause has no limit if one of two ``members`` is lost, because the other has no quorum until it returns.
     """
     fault = FAULTS[result.fault]
-    target_s, limit_s = (fault.target_s, fault.limit_s) if members > 2 else (None, None)
+    has_quorum = members > 2 or result.fault in KEEPS_QUORUM
+    target_s, limit_s = (fault.target_s, fault.limit_s) if has_quorum else (None, None)
     in_time = limit_s is None or result.gap_s <= limit_s
     gap = f"{target_s:g} s are wanted" if target_s and in_time else f"at most {limit_s:g} s" if limit_s else "-"
     return [

@@ -125,9 +125,9 @@ def test_a_drill_fails_if_the_cluster_does_not_recover() -> None:
     assert [row.seen for row in bad] == ["no: sw2: no answer"]
 
 
-@pytest.mark.parametrize(("members", "passes"), [(2, True), (3, False)])
-def test_a_long_write_pause_fails_a_drill_only_if_the_cluster_can_fail_over(members, passes):
-    assert all(row.ok for row in result_checks(replace(RESULT, gap_s=15.5), members)) == passes
+@pytest.mark.parametrize(("fault", "members", "passes"), [("kill", 2, True), ("kill", 3, False), ("switch", 2, False)])
+def test_a_long_write_pause_fails_a_drill_only_if_the_cluster_keeps_quorum(fault, members, passes):
+    assert all(row.ok for row in result_checks(replace(RESULT, fault=fault, gap_s=15.5), members)) == passes
 
 
 def test_a_drill_fails_if_the_fault_was_not_injected() -> None:
