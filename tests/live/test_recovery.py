@@ -476,7 +476,8 @@ def test_a_member_evicted_by_galera_is_restarted(lab: Lab) -> None:
     machine, find_member = lab.machine("r2"), "docker ps -q --filter name=galera_r2"
     member = machine.sh(find_member).strip()
     # Remove the readiness marker, so that the health check treats the member as still starting and tolerates it.
-    machine.sh(f"docker exec {member} rm /run/galera/ready")
+    # The marker exists only after the first health check that follows the join.
+    until(lambda: machine.try_sh(f"docker exec {member} rm /run/galera/ready")[0] == 0)
     machine.sh(f"docker exec {member} mariadb -e \"SET GLOBAL wsrep_cluster_address = ''\"")
     until(lambda: machine.sh(find_member).strip() not in ("", member), timeout=60, why=lambda: f"{states(lab)}")
     assert "cannot rejoin; sending SIGTERM" in machine.sh(f"docker logs {member} 2>&1")
