@@ -460,6 +460,32 @@ def test_a_writer_keeps_its_sessions_while_it_catches_up_after_being_a_donor(lab
     assert writer(lab) == first
 
 
+@pytest.mark.long
+def test_a_writer_keeps_committing_if_it_cannot_reach_its_joiner(lab, load):
+    """After a partition, the overlay network can connect a joiner to one member long before the others."""
+    lab.ensure_built()
+    first = writer(lab)
+    joiner, other = (node for node in NODES if node != first)
+    pid = lab.machine(first).sh(f"docker inspect -f '{{{{.State.Pid}}}}' {container(lab, first)}")
+    iptables, ist_replies = f"nsenter -t {pid} -n iptables", "INPUT -p tcp --sport 4568 -j DROP"
+    with load() as running:
+        with contextlib.ExitStack() as stack:
+            inside(lab, other, "mariadb -e 'SET GLOBAL wsrep_desync = 1'")  # only the writer can be the donor
+            stack.callback(inside, lab, other, "mariadb -e 'SET GLOBAL wsrep_desync = 0'")
+            lab.machine(first).sh(f"{iptables} -I {ist_replies}")
+            stack.callback(lab.machine(first).sh, f"{iptables} -D {ist_replies}")
+            frozen = container(lab, joiner)
+            lab.machine(joiner).sh(f"docker pause {frozen}")
+            until(lambda: agent_status(lab, first).get("members") == 2)
+            running.wait_for_commits()
+            lab.machine(joiner).sh(f"docker unpause {frozen}")
+            until(lambda: int(lab.machine(first).sh(f"{iptables} -nvxL INPUT 1").split()[0]) > 1, why="no IST began")
+            before = len(running.commits)
+            until(lambda: len(running.commits) > before + 50, timeout=60, why="the writer is still blocked")
+        writer(lab)
+    running.assert_no_commit_lost()
+
+
 def test_the_kill_drill_passes(lab: Lab) -> None:
     """CI runs this one drill. test_drills.py runs all of them."""
     lab.ensure_built()

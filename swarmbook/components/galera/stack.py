@@ -205,6 +205,9 @@ def _service(
         "read_only": True,
         "cap_drop": ["ALL"],
         "cap_add": ["CHOWN", "DAC_OVERRIDE", "FOWNER", "KILL", "SETGID", "SETUID"],
+        # A donor commits nothing while it connects to a joiner for an IST. If it cannot reach the joiner, the connection
+        # attempt must fail after 3 to 7 s, depending on the kernel, instead of after the default two minutes.
+        "sysctls": {"net.ipv4.tcp_syn_retries": "1"},
         # mariadbd flushes its buffer pool on shutdown. If killed meanwhile, it would need crash recovery and could not
         # rejoin by IST.
         "stop_grace_period": "180s",
