@@ -130,6 +130,22 @@ docker logs --tail 200 "$c" 2>&1 | grep 'receiver=test-\\|err="test-' | as error
     return Probe(script, read)
 
 
+def delivery_result(name: str, readings: list[Counter[tuple[str, bool]]], errors: list[str]) -> str:
+    """Return ``delivered``, the reason for a receiver's failure, or an empty string if neither is known yet.
+
+    ``readings`` are the last two readings of :func:`deliveries_probe`, counted from the start of the test.
+    """
+    # Alertmanager does not update an attempt's two counters atomically, so a success must show in both readings.
+    succeeded = [counts[name, False] > counts[name, True] for counts in readings]
+    if any(succeeded):
+        return "delivered" if all(succeeded) else ""
+    failures = readings[-1][name, True]
+    reason = next((each.partition("err=")[2] for each in reversed(errors) if f"test-{name}" in each), "")
+    if failures >= _MAX_FAILED_ATTEMPTS or (failures and "unrecoverable" in reason):
+        return mask(line(reason)) or "failed"
+    return ""
+
+
 def send_test_alert(book: Book) -> list[Check]:
     """Send a test alert, and report for each receiver whether it accepted the notification.
 
@@ -161,15 +177,10 @@ def send_test_alert(book: Book) -> list[Check]:
     def settled() -> tuple[bool, str]:
         nonlocal last
         now, errors = host.ask(deliveries_probe(service), quiet=True)
-        # Alertmanager does not update an attempt's two counters atomically, so wait for two identical readings.
-        steady, last = now == last, now
-        for name in names if steady else ():
-            attempts, failures = (now[name, failed] - before[name, failed] for failed in (False, True))
-            reason = next((each.partition("err=")[2] for each in reversed(errors) if f"test-{name}" in each), "")
-            if attempts > failures:
-                results[name] = "delivered"
-            elif failures >= _MAX_FAILED_ATTEMPTS or (failures and "unrecoverable" in reason):
-                results[name] = mask(line(reason)) or "failed"
+        for name in names:
+            if result := delivery_result(name, [last - before, now - before], errors):
+                results[name] = result
+        last = now
         return len(results) == len(names), f"waiting for {', '.join(name for name in names if name not in results)}"
 
     with contextlib.suppress(WaitTimeout):

@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import subprocess
+from collections import Counter
 from importlib.resources import files
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,7 @@ from swarmbook.agent.status import Status, metrics
 from swarmbook.api.selection import selected_notebooks
 from swarmbook.base.codes import Code
 from swarmbook.components.ca_rotation import expiry_alert_days
+from swarmbook.components.monitoring.alertmanager import delivery_result
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
 from swarmbook.components.monitoring.services import stack_document
@@ -268,3 +270,18 @@ def test_charts_have_a_text_summary() -> None:
 
 def test_the_node_exporters_consul_service_is_named_after_the_database() -> None:
     assert node_exporter_service_name(SHOP) == "shop-watch-node"
+
+
+@pytest.mark.parametrize(
+    ("earlier", "later", "expected"),
+    [
+        ((1, 0), (1, 0), "delivered"),
+        ((4, 3), (9, 8), "delivered"),  # earlier test alerts are still being retried
+        ((3, 3), (8, 8), "refused"),
+        ((3, 3), (4, 3), ""),  # the failure of the last attempt may not be counted yet
+        ((1, 1), (2, 2), ""),
+    ],
+)
+def test_a_test_alert_has_a_result_while_the_counters_still_rise(earlier, later, expected):
+    readings = [Counter({("email", False): attempts, ("email", True): failed}) for attempts, failed in (earlier, later)]
+    assert delivery_result("email", readings, ["receiver=test-email err=refused"]) == expected
