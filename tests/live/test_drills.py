@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import secrets
 import sys
 from collections.abc import Callable
 from typing import get_args
@@ -32,6 +33,24 @@ def test_a_drill_without_an_endpoint_names_the_notebook_to_run(lab: Lab) -> None
     lab.ensure_built(lambda: lab.book("run", "--to", "08"))
     lab.book("drill").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
     lab.book("run", "--only", "20").expect(0)
+
+
+def test_the_disk_drill_restarts_a_swarm_manager_that_the_full_disk_stopped(lab):
+    lab.ensure_built()
+    machines = [lab.machine(node) for node in lab.params["nodes"]]
+    for machine in machines:  # remove the space that is reserved for the Raft log
+        machine.sh("for log in /var/lib/docker/swarm/raft/wal*/*.wal; do fallocate --dig-holes $log; done")
+
+    def a_manager_has_stopped():
+        for machine in machines:
+            machine.try_sh(f"timeout 5 docker node update --label-add filler={secrets.token_hex(2048)} d1")
+        return any(machine.sh("docker info -f '{{.Swarm.LocalNodeState}}'") == "error" for machine in machines)
+
+    drill = lab.start("drill", "--fault", "disk", "--seed", "7")
+    drill.until(a_manager_has_stopped, pause=1)
+    drill.wait().expect(0)
+    lab.machine("d1").sh("docker node update --label-rm filler d1")
+    lab.book("verify").expect(0)
 
 
 @pytest.mark.parametrize("fault", FAULTS)

@@ -179,6 +179,8 @@ def _kill_during_large_transaction(lab: DrillLab) -> list[str]:
     return [lab.writer]
 
 
+_FREE_DISK = "Free some disk space. If `swarmbook status` then shows a swarm error, restart Docker on that node."
+
 #: The faults by name, in the order in which they are run.
 FAULTS: Mapping[str, Fault] = {
     "switch": Fault(
@@ -293,11 +295,11 @@ FAULTS: Mapping[str, Fault] = {
         "The writer's data disk is full for 25 s", partial(stalls.fill_disk, "writer"), 90,
         "Writes pause until a new writer is elected.",
         "The member leaves the cluster, and rejoins when its disk has space.",
-        "Free some disk space. If `swarmbook status` then shows a swarm error, restart Docker on that node.",
+        _FREE_DISK,
     ),
     "disk-reader": Fault(
         "A reader's data disk is full for 25 s", partial(stalls.fill_disk, "reader"), 90,
-        "Writes pause until the member has left.", "It rejoins when its disk has space.", "Free some disk space.",
+        "Writes pause until the member has left.", "It rejoins when its disk has space.", _FREE_DISK,
     ),
     "hung-disk": Fault(
         "The writer's data disk hangs for 25 s", stalls.hang_disk, 90,

@@ -31,6 +31,10 @@ _FILL_SUFFIX = "swarmbook-drill"
 #: To force an SST, a member's data is moved to this subfolder of the data folder. The subfolder is removed once all
 #: members are serving again.
 _MOVED_DATA_FOLDER = "data.drill"
+# A swarm manager stops permanently if it cannot write its Raft log.
+_FREE_DISK_SCRIPT = """[ -d @{folder} ] || exit 0
+rm -rf @{folder} || exit
+[ "$(docker info --format '{{.Swarm.LocalNodeState}}')" != error ] || systemctl restart docker"""
 _FREEZE_SCRIPT = """pid=$(docker top $(@!{running} -q) -o pid,comm | awk -v name=@{program} '$2 == name { print $1; exit }')
 kill -STOP $pid && echo $pid"""
 _SIGNAL_SCRIPT = "kill @{signal} @{pid} && echo sent"
@@ -112,7 +116,7 @@ class DrillLab:
         for machine in self._machines.all():
             if machine.name in self.book.params.nodes and machine.state is MachineState.RUNNING:
                 self.output_of(machine.name, _drop_rules("-D"))
-                self.output_of(machine.name, sh("rm -rf @{folder}", folder=self._filler_folder))
+                self.output_of(machine.name, sh(_FREE_DISK_SCRIPT, folder=self._filler_folder))
                 self.output_of(machine.name, sh("docker ps -q --filter status=paused | xargs -r docker unpause"))
 
     @property
@@ -182,7 +186,10 @@ class DrillLab:
         return mount.strip()
 
     def fill_disk(self, node: str, seconds: int) -> None:
-        """Fill the disk that holds a member's data to the last byte, and keep it full even if files are deleted."""
+        """Fill the disk that holds a member's data to the last byte, and keep it full even if files are deleted.
+
+        Afterwards, take the operator's actions: free the disk, and restart Docker if its swarm manager has stopped.
+        """
         self.data_disk(node)
         script = sh(
             """mkdir -p @{folder} && n=0
@@ -200,7 +207,7 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
         try:
             self.run(node, script)
         finally:
-            self.run(node, sh("rm -rf @{folder}", folder=self._filler_folder))
+            self.run(node, sh(_FREE_DISK_SCRIPT, folder=self._filler_folder))
 
     def kill_engine(self, node: str) -> None:
         """Kill a machine's engine; systemd starts it again."""
