@@ -37,12 +37,14 @@ class TimeoutControl:
         )
         if timeouts is None:
             return
+        # During a membership change, all members still report Synced, and setting the timeouts would restart Galera's
+        # install timer.
         # Stop asking at the first member that is not Synced, because this agent cannot refresh its own status while it
         # waits for the responses.
         if (
             not self._policy.is_short
             and timeouts not in (LONG_TIMEOUTS, LARGE_GROUP_TIMEOUTS)
-            and not all(map(is_synced, self._peers))
+            and (poll.membership_changing or not all(map(is_synced, self._peers)))
         ):
             self._policy.postpone(now)
             return

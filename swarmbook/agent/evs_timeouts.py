@@ -95,7 +95,7 @@ class TimeoutPolicy:
         self._applied = timeouts
 
     def postpone(self, now: float) -> None:
-        """Restart the wait for stability, because another member is not Synced yet."""
+        """Restart the wait for stability, because the membership is changing or a member is not Synced yet."""
         self._stable_since = now
 
 

@@ -71,6 +71,19 @@ def test_evs_timeouts_are_not_shortened_while_a_peer_is_not_synced(
     assert queried == ["10.0.0.2"], "the remaining peers must not be checked"
 
 
+def test_evs_timeouts_are_not_shortened_during_a_membership_change(monkeypatch):
+    subject, now = agent(), [0.0]
+    monkeypatch.setattr("time.monotonic", lambda: now[0])
+    monkeypatch.setattr("swarmbook.agent.evs_control.is_synced", lambda _: True)
+    monkeypatch.setattr(subject._server, "query", lambda *_: [])
+    short = []
+    for changing in (False, True, False):
+        subject._timeouts.update(replace(poll(), membership_changing=changing))
+        short.append(subject._timeouts._policy.is_short)
+        now[0] += GROUP_STABLE_AFTER_S + 1
+    assert short == [False, False, True]
+
+
 def test_a_health_check_that_names_another_cluster_returns_503() -> None:
     """A member of another cluster may inherit an address that the first cluster's HAProxy still checks."""
     subject = agent().publisher
