@@ -64,8 +64,8 @@ test-live: $(DEV) ## run the live tests of the safety-critical paths (requires r
 	@tools/needs.sh root restic rclone age ssh sshd ps docker mmdebstrap nft
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile --no-loadscope-reorder -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
-# Beside another lab, these files raise the load on two cores above 100, and members fail their health checks.
-ALONE := tests/live/test_standby.py tests/live/test_browser.py
+# Beside another lab, these files overload two cores: members fail their health checks, or commands time out.
+ALONE := tests/live/test_standby.py tests/live/test_browser.py tests/live/test_scheduled_upkeep.py
 
 .PHONY: test-long
 test-long: $(DEV) $(BOOK) ## run the slow unit tests and the remaining live tests (several hours; requires root)

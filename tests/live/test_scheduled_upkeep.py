@@ -104,8 +104,11 @@ def test_mail_is_sent_with_a_login_to_a_trusted_server_only(lab, outside, tmp_pa
 def test_a_scheduler_merges_its_segments(lab):
     lab.ensure_built()
 
+    # Enough data to cause a merge. Without a limit, a slow merge would leave more data than the test can restore.
+    sizes = iter([12 << 20] * 24)
+
     def merged():
-        insert(lab, 12 << 20)
+        insert(lab, next(sizes, 1))
         return [segment for segment in repository(lab).contents().segments if segment.merged]
 
     assert until(merged, pause=1, timeout=600)[0].scheduled
