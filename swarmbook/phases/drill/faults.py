@@ -271,7 +271,8 @@ FAULTS: Mapping[str, Fault] = {
         "The writer's network link drops five times, for up to 3 s each", _flap, 110,
         "Writes pause repeatedly, and the writer may change.",
         "The cluster tolerates interruptions shorter than `evs.suspect_timeout`. "
-        "After a longer interruption, the other members elect a new writer.",
+        "After a longer interruption, the other members elect a new writer. "
+        "Rarely, they cannot agree on the old writer's last messages, and the pause exceeds 15 s.",
         "Repair the network link.",
     ),
     "leader": Fault(
