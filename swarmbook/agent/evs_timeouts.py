@@ -20,36 +20,40 @@ class Timeouts:
 
     Args:
         suspect_s: Silence after which a member is suspected.
-        inactive_s: Silence after which a member is evicted, even if others can still reach it.
+        inactive_s: Silence after which a member is dropped from a membership change that it has taken part in.
         keepalive_s: Interval between the keepalives of an idle member.
         join_retrans_s: Interval between join messages during a membership change.
+        install_s: The time that the members get to agree on a view.
 
-    ``inactive_s`` is also the install timeout: the time that the members get to agree on a view. When it expires, they
-    retry without the slow members, and after four attempts each member continues alone. Galera's default is half as
-    long, so one slow joiner could break up the group.
+    When ``install_s`` expires, the members retry without the slow ones, and after four attempts each member continues
+    alone. Galera's default is half as long, so one slow joiner could break up the group. The short and the long set have
+    the same ``install_s``, so that members with different sets wait for each other. Otherwise they would split, and
+    neither side would have a majority.
 
-    The short and the long set have the same ``inactive_s``, so that members with different sets wait for each other.
-    Otherwise they would split, and neither side would have a majority.
+    If a joiner loses its connection during a membership change, all commits wait for ``inactive_s``: the suspect timeout
+    applies only to members of the current view. Galera refuses to start with an inactive timeout below the install
+    timeout, so ``inactive_s`` takes effect when the agent first sets the timeouts.
     """
 
     suspect_s: float
     inactive_s: float
     keepalive_s: float
     join_retrans_s: float = 0.3
+    install_s: float = 15.0
 
 
-#: The long timeouts, which are used while the membership changes. They are Galera's defaults, except for
-#: join_retrans_s: with the default of 1 s, a join took two seconds longer.
-LONG_TIMEOUTS = Timeouts(5.0, 15.0, 1.0)
+#: The long timeouts, which are used while the membership changes. With Galera's default join_retrans_s of 1 s, a
+#: join took two seconds longer.
+LONG_TIMEOUTS = Timeouts(5.0, 6.0, 1.0)
 #: The short timeouts for a stable group, keyed by the parameter ``galera_network``. If its value is not listed here,
 #: the timeouts are never changed.
-SHORT_TIMEOUTS = {"lan": Timeouts(2.0, 15.0, 0.3), "fast": Timeouts(1.0, 15.0, 0.3)}
+SHORT_TIMEOUTS = {"lan": Timeouts(2.0, 6.0, 0.3), "fast": Timeouts(1.0, 6.0, 0.3)}
 #: Replaces the short timeouts when a connection to a member closes, because its server has probably exited.
 TIMEOUTS_AFTER_DISCONNECT = SHORT_TIMEOUTS["fast"]
 #: The largest group that uses short timeouts.
 MAX_SMALL_GROUP_SIZE = 7
 #: The timeouts that are always used for a group with more than MAX_SMALL_GROUP_SIZE members.
-LARGE_GROUP_TIMEOUTS = Timeouts(10.0, 30.0, 3.0, 1.0)
+LARGE_GROUP_TIMEOUTS = Timeouts(10.0, 30.0, 3.0, 1.0, 30.0)
 #: Seconds without a change after which the group counts as stable.
 GROUP_STABLE_AFTER_S = 10.0
 
@@ -117,7 +121,7 @@ def _ordered_options(timeouts: Timeouts) -> list[tuple[str, float]]:
     return [
         ("inactive_timeout", LARGE_GROUP_TIMEOUTS.inactive_s),
         ("suspect_timeout", timeouts.suspect_s),
-        ("install_timeout", timeouts.inactive_s),
+        ("install_timeout", timeouts.install_s),
         ("inactive_timeout", timeouts.inactive_s),
         ("keepalive_period", timeouts.keepalive_s),
         ("join_retrans_period", timeouts.join_retrans_s),

@@ -28,7 +28,7 @@ _VARIABLES = {
     "GALERA_JOIN_TIMEOUT": ("[0-9]+", "300"),
     "GALERA_FOUNDING": (".*", ""),
 }
-_WAN_TIMEOUTS = Timeouts(30.0, 60.0, 3.0, 1.0)
+_WAN_TIMEOUTS = Timeouts(30.0, 60.0, 3.0, 1.0, 60.0)
 #: A copy of the operator's settings, which the state transfer scripts can read as the user mysql.
 _CUSTOM_CONFIG = RUN / "galera.cnf"
 
@@ -181,8 +181,8 @@ class Settings:
             f"gcache.size={self.gcache_mb}M;gcache.recover=yes",
             f"evs.inactive_check_period=PT{10 if timeouts is _WAN_TIMEOUTS else 0.2}S",
             f"evs.keepalive_period=PT{timeouts.keepalive_s:g}S;evs.join_retrans_period=PT{timeouts.join_retrans_s:g}S",
-            f"evs.suspect_timeout=PT{timeouts.suspect_s:g}S;evs.inactive_timeout=PT{timeouts.inactive_s:g}S",
-            f"evs.install_timeout=PT{timeouts.inactive_s:g}S",
+            f"evs.suspect_timeout=PT{timeouts.suspect_s:g}S;evs.inactive_timeout=PT{timeouts.install_s:g}S",
+            f"evs.install_timeout=PT{timeouts.install_s:g}S",
             # A large group has many connections and takes longer to admit a member, so send fewer keepalives and wait
             # longer.
             "gmcast.peer_timeout=PT9S;pc.wait_prim_timeout=PT2M" if timeouts is LARGE_GROUP_TIMEOUTS else "",

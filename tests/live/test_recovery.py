@@ -9,6 +9,7 @@ import re
 import signal
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 import pymysql
 import pytest
@@ -21,6 +22,9 @@ NODES = ["r1", "r2", "r3"]
 RESUME_TIMEOUT_S = 300
 MEMBER = "$(docker ps -q --filter name=galera_r)"
 SUSPECT_TIMEOUT = "SHOW VARIABLES LIKE 'wsrep_provider_evs_suspect_timeout'"
+RAISE_TIMEOUTS = (
+    "SET GLOBAL wsrep_provider_evs_inactive_timeout = 30; SET GLOBAL wsrep_provider_evs_suspect_timeout = 12"
+)
 #: A member's datadir on its machine.
 DATA = "/var/lib/docker/volumes/galera-data/_data/data"
 
@@ -49,6 +53,7 @@ def wait_until_all_serve(lab: Lab) -> None:
     until(
         lambda: set(states(lab).values()) == {"Synced, Primary"},
         timeout=RESUME_TIMEOUT_S,
+        pause=2,
         why=lambda: f"not all serve: {states(lab)}",
     )
 
@@ -97,10 +102,7 @@ def test_a_donor_failure_detected_late_by_one_member_does_not_stop_the_cluster(l
     )
     third = next(node for node in NODES if node not in (donor, "r3"))
     # Simulate a member that restarts its timer when another member reports the unresponsive donor.
-    raise_timeouts = (
-        "SET GLOBAL wsrep_provider_evs_inactive_timeout = 30; SET GLOBAL wsrep_provider_evs_suspect_timeout = 12"
-    )
-    assert "ERROR" not in as_root(lab, third, raise_timeouts)
+    assert "ERROR" not in as_root(lab, third, RAISE_TIMEOUTS)
     lab.machine(donor).sh(f"docker kill {MEMBER}")
     wait_until_all_serve(lab)
 
@@ -144,11 +146,52 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
     # Freeze the agent, which would otherwise shorten the timeout again.
     lab.machine("r2").sh(agent.format("STOP"))
     try:
-        assert "ERROR" not in as_root(lab, "r2", "SET GLOBAL wsrep_provider_evs_suspect_timeout = 12")
+        assert "ERROR" not in as_root(lab, "r2", RAISE_TIMEOUTS)
         lab.machine("r3").sh(f"docker kill {MEMBER} && rm -rf {DATA}/*")
         until(lambda: ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "2")
     finally:
         lab.machine("r2").sh(agent.format("CONT"))
+    wait_until_all_serve(lab)
+
+
+@pytest.mark.long
+def test_a_joiner_that_is_lost_during_the_membership_change_is_dropped_before_the_install_timeout(lab):
+    """r3 asks to rejoin while r2 is frozen, so the change cannot finish before r3 is disconnected again."""
+    lab.ensure_built()
+    wait_until_all_serve(lab)
+    r3 = lab.machine("r3")
+    iptables = f"nsenter -t {r3.sh(f'docker inspect -f {{{{.State.Pid}}}} {MEMBER}')} -n iptables"
+    rule = "-p tcp -m multiport --ports 4567 ! --tcp-flags RST RST -j REJECT --reject-with tcp-reset"
+    disconnect, reconnect = f"{iptables} -I INPUT {rule} && {iptables} -I OUTPUT {rule}", f"{iptables} -F"
+
+    def status(name):
+        return as_root(lab, "r1", f"SHOW STATUS LIKE 'wsrep_{name}'").split()[1]
+
+    def wait_for_suspect_timeout(seconds):
+        until(lambda: {float(as_root(lab, node, SUSPECT_TIMEOUT).split()[1]) for node in NODES[:2]} == {seconds})
+
+    def interrupt_a_join():
+        r3.sh(reconnect)
+        until(lambda: status("cluster_size") == "3")
+        wait_for_suspect_timeout(2)
+        r3.sh(disconnect)
+        wait_for_suspect_timeout(5)
+        with ThreadPoolExecutor() as pool:
+            pool.submit(lab.machine("r2").sh, "pkill -STOP -x mariadbd; sleep 3; pkill -CONT -x mariadbd")
+            r3.sh(f"sleep 0.5; {reconnect}; sleep 2; {disconnect}")
+        time.sleep(1)  # a change that is not stuck ends in this time
+        return (status("evs_state"), status("cluster_size")) == ("GATHER", "2")
+
+    def expired_timers():
+        return lab.machine("r1").sh(f"docker logs {MEMBER} 2>&1").count("install timer expired")
+
+    try:
+        before = expired_timers()
+        until(interrupt_a_join)
+        until(lambda: status("evs_state") == "OPERATIONAL")
+        assert (status("cluster_status"), status("cluster_size"), expired_timers()) == ("Primary", "2", before)
+    finally:
+        r3.sh(reconnect)
     wait_until_all_serve(lab)
 
 

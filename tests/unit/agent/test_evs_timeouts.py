@@ -105,12 +105,12 @@ ALL = [LONG_TIMEOUTS, LARGE_GROUP_TIMEOUTS, *SHORT_TIMEOUTS.values()]
 
 
 @pytest.mark.parametrize("short", [*SHORT_TIMEOUTS.values(), TIMEOUTS_AFTER_DISCONNECT])
-def test_the_short_inactive_timeout_outlasts_the_long_suspect_timeout(short: Timeouts) -> None:
+def test_the_short_install_timeout_outlasts_the_long_suspect_timeout(short: Timeouts) -> None:
     """A member with long timeouts may restart its suspect timer.
 
     A peer with short timeouts must wait for that member, or the two split and lose quorum.
     """
-    assert short.inactive_s >= 3 * LONG_TIMEOUTS.suspect_s
+    assert short.install_s >= 3 * LONG_TIMEOUTS.suspect_s
 
 
 @pytest.mark.parametrize("before", ALL)
@@ -119,7 +119,7 @@ def test_every_intermediate_timeout_setting_is_valid_for_galera(before: Timeouts
     """Galera rejects a suspect or install timeout that exceeds the inactive timeout."""
     now = {
         "evs_suspect_timeout": before.suspect_s,
-        "evs_install_timeout": before.inactive_s,
+        "evs_install_timeout": before.install_s,
         "evs_inactive_timeout": before.inactive_s,
     }
     for sql in statements(after):
@@ -129,7 +129,7 @@ def test_every_intermediate_timeout_setting_is_valid_for_galera(before: Timeouts
         assert name != "evs_install_timeout" or now[name] <= now["evs_inactive_timeout"], sql
     assert now == {
         "evs_suspect_timeout": after.suspect_s,
-        "evs_install_timeout": after.inactive_s,
+        "evs_install_timeout": after.install_s,
         "evs_inactive_timeout": after.inactive_s,
         "evs_keepalive_period": after.keepalive_s,
         "evs_join_retrans_period": after.join_retrans_s,
