@@ -14,6 +14,7 @@ from swarmbook.base.catalog import find_entry
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
 from swarmbook.model.checks import Check, CheckTable
+from tests.unit.source import tree_of
 
 #: The variable names that the code uses for caught exceptions.
 CAUGHT = {"error", "failure", "caught", "trouble"}
@@ -23,7 +24,7 @@ def modules(root: Path) -> Iterator[tuple[Path, ast.Module]]:
     for path in sorted((root / "swarmbook").rglob("*.py")):
         if "testing" in path.parts:  # test helpers may check whether a message names a node
             continue
-        yield path, ast.parse(path.read_text())
+        yield path, tree_of(path)
 
 
 # Only the records of earlier releases contain NAME_DIFFERS.

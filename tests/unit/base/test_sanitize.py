@@ -18,6 +18,7 @@ from swarmbook.base.secrets import MASK, register
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.transcript import Transcript
 from swarmbook.runner.console import Console
+from tests.unit.source import nodes_of
 
 #: Sequences that set the clipboard or title, clear the screen, inject input, ring the bell, overwrite a line or reverse
 #: text.
@@ -100,7 +101,7 @@ def test_all_terminal_output_goes_through_say(root: Path) -> None:
             continue  # __main__ reports import errors, so it cannot import `say`
         if file.parent.name == "agent":  # this module runs in a member's container, without the swarmbook CLI
             continue
-        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        for node in nodes_of(file):
             called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
             if called in ("click.echo", "click.secho", "print", "sys.stdout.write", "sys.stderr.write"):
                 wrong.append(f"{file.relative_to(root)}:{node.lineno}: {called}")  # type: ignore[attr-defined]

@@ -66,6 +66,7 @@ from swarmbook.ssh.probe import Probe
 from swarmbook.state.pki import issue_operator_certificate
 from swarmbook.testing.errors import raises
 from swarmbook.workload.session import Login, Session, log_in
+from tests.unit.source import nodes_of
 from tests.unit.sshd import Server
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -266,7 +267,7 @@ def _importers() -> set[str]:
     found = set()
     for file in sorted((ROOT / "swarmbook").rglob("*.py")):
         module = ".".join(file.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
-        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        for node in nodes_of(file):
             names = [node.module or ""] if isinstance(node, ast.ImportFrom) and not node.level else []
             names += [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
             if {name.partition(".")[0] for name in names} & _LIBRARY_PACKAGES and not module.startswith(

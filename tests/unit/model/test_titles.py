@@ -21,6 +21,7 @@ from swarmbook.phases.planner import steps_of
 from swarmbook.record.diff import compare
 from swarmbook.record.notebooks import step_titles
 from swarmbook.record.report import report_html
+from tests.unit.source import nodes_of
 
 WALL = Check("sw1", "wall", "stands", "not there", False)
 
@@ -29,7 +30,7 @@ def strings(root: Path) -> set[str]:
     """Return the package's string literals, with {} for each expression in an f-string."""
     found = set()
     for file in (root / "swarmbook").rglob("*.py"):
-        for node in ast.walk(ast.parse(file.read_text("utf-8"))):
+        for node in nodes_of(file):
             if isinstance(node, ast.JoinedStr):
                 found.add("".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values))
             elif isinstance(node, ast.Constant) and isinstance(node.value, str):

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.params.schema import Params
+from tests.unit.source import tree_of
 
 ROOT = Path(__file__).parents[3]
 FILES = {
@@ -51,7 +52,7 @@ def scope_of(tree: ast.Module) -> Scope:
 
 @functools.cache
 def module(name: str) -> Scope:
-    return scope_of(ast.parse(FILES[name].read_text())) if name in FILES else {}
+    return scope_of(tree_of(FILES[name])) if name in FILES else {}
 
 
 def reads(code: ast.AST | str | None, scope: Scope, visited: set[ast.AST | str]) -> Iterator[str]:

@@ -19,6 +19,7 @@ from swarmbook.base.errors import ParameterError
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.params import Params, load_params, params_from_namespace
 from swarmbook.params.kinds import DESCRIPTIONS
+from tests.unit.source import nodes_of
 
 #: A valid value for each string parameter, into which the payloads are inserted.
 VALID: dict[str, str] = {
@@ -71,6 +72,7 @@ def _string_parameters() -> dict[str, bool]:
 
 
 STRING_PARAMETERS = _string_parameters()
+SCHEMA = Params.model_json_schema()["properties"]
 
 
 def test_every_string_parameter_has_a_sample_value() -> None:
@@ -78,12 +80,12 @@ def test_every_string_parameter_has_a_sample_value() -> None:
 
 
 def _patterns(name: str) -> list[str]:
-    schema = Params.model_json_schema()["properties"][name]
+    schema = SCHEMA[name]
     return [part["pattern"] for part in (schema, schema.get("items", {})) if "pattern" in part]
 
 
 def _max_lengths(name: str) -> list[int]:
-    schema = Params.model_json_schema()["properties"][name]
+    schema = SCHEMA[name]
     return [part["maxLength"] for part in (schema, schema.get("items", {})) if "maxLength" in part]
 
 
@@ -159,7 +161,7 @@ def test_no_pattern_ends_in_a_dollar_that_would_match_before_a_newline(root: Pat
     """``re.match("a$", "a\\n")`` matches, so validation must use ``fullmatch``."""
     wrong = []
     for file in sorted((root / "swarmbook").rglob("*.py")):
-        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        for node in nodes_of(file):
             if isinstance(node, ast.Call) and ast.unparse(node.func) in ("re.match", "re.search") and node.args:
                 pattern = ast.unparse(node.args[0]).rstrip("'\"")
                 if pattern.endswith("$"):

@@ -17,6 +17,7 @@ from swarmbook.base.errors import ParameterError
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params, params_from_namespace, phase_params
 from swarmbook.testing.errors import raises
+from tests.unit.source import tree_of
 
 SECRETS = ["consul_gossip_key", "consul_management_token", "mariadb_password"]
 
@@ -370,7 +371,7 @@ def test_a_phase_declares_every_parameter_that_its_module_reads(root: Path, plac
     folder = root / "swarmbook" / "phases" / place
     declared = {name for phase in phases.split() for name in phase_params(phase)}
     for file in sorted(folder.glob("*.py")) if folder.is_dir() else [folder.with_suffix(".py")]:
-        tree = ast.parse(file.read_text())
+        tree = tree_of(file)
         read = {
             n.attr
             for n in ast.walk(tree)

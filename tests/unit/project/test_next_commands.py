@@ -14,6 +14,7 @@ import pytest
 from swarmbook.base.catalog import catalog_entries
 from swarmbook.cli import main
 from swarmbook.model.phases import PHASES
+from tests.unit.source import nodes_of
 
 ROOT = Path(__file__).resolve().parents[3]
 #: Marks the end of a command within a sentence.
@@ -58,7 +59,7 @@ def texts(node: ast.expr) -> list[str]:
 def suggestions() -> Iterator[tuple[str, str]]:
     """Yield the location and text of every suggested next step."""
     for path in sorted((ROOT / "swarmbook").rglob("*.py")):
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+        for node in nodes_of(path):
             for keyword in node.keywords if isinstance(node, ast.Call) else ():
                 if keyword.arg == "next":
                     for text in texts(keyword.value):

@@ -14,6 +14,8 @@ import yaml
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from tests.unit.source import nodes_of
+
 try:
     import tomllib
 except ImportError:  # Python 3.10: pytest depends on tomli
@@ -137,7 +139,7 @@ def test_every_imported_package_is_declared(root: Path, project: dict[str, Any])
     requirements = [*project["dependencies"], *project["optional-dependencies"]["ec2"]]
     declared = {canonicalize_name(Requirement(r).name) for r in requirements}
     for file in (root / "swarmbook").rglob("*.py"):
-        for node in ast.walk(ast.parse(file.read_text())):
+        for node in nodes_of(file):
             names = (
                 [a.name for a in node.names]
                 if isinstance(node, ast.Import)

@@ -18,6 +18,7 @@ from click.testing import CliRunner
 
 from swarmbook.base.catalog import catalog_entries
 from swarmbook.cli import main, status
+from tests.unit.source import nodes_of
 
 ROOT = Path(__file__).resolve().parents[3]
 #: Values for the placeholders that the parser validates.
@@ -87,7 +88,7 @@ def next_commands() -> Iterator[tuple[str, str]]:
     rules = rules.replace("{{ $labels.purpose }}", "WHAT")
     lines = [("rules.yaml", re.sub("{{.*?}}", "sw1", line)) for line in re.findall(r'next: "(.*)"', rules)]
     for file in package.rglob("*.py"):
-        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        for node in nodes_of(file):
             if isinstance(node, ast.keyword) and node.arg == "next":
                 parts = node.value.values if isinstance(node.value, ast.JoinedStr) else [node.value]
                 lines.append(

@@ -19,6 +19,7 @@ from swarmbook.model.node import Endpoint, Jump, Node
 from swarmbook.params import Params
 from swarmbook.ssh.keys import generate_key
 from swarmbook.state.cluster import Cluster
+from tests.unit.source import tree_of
 
 ROOT = Path(__file__).resolve().parents[3]
 SPECIAL_NAME = "mv ä%h $x & it's (1)"
@@ -44,7 +45,7 @@ def test_every_path_in_a_suggested_command_is_quoted() -> None:
     wrong = [
         f"{file.relative_to(ROOT)}:{part.lineno}: {{{ast.unparse(part.value)}}}: use shell_quoted()"
         for file in sorted((ROOT / "swarmbook").rglob("*.py"))
-        for part in _command_values(ast.parse(file.read_text(encoding="utf-8")))
+        for part in _command_values(tree_of(file))
         if _last_word(part.value) in _PATHS
     ]
     assert not wrong, "\n".join(wrong)

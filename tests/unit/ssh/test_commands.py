@@ -12,6 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.ssh.commands import Script, lines, sh
+from tests.unit.source import tree_of
 
 values = st.text(st.characters(codec="utf-8", exclude_characters="\x00"), max_size=30)
 
@@ -54,7 +55,7 @@ ROOT = Path(__file__).resolve().parents[3] / "swarmbook"
 def _calls(name: str) -> list[tuple[Path, ast.Call, ast.Module]]:
     found = []
     for file in sorted(ROOT.rglob("*.py")):
-        tree = ast.parse(file.read_text(encoding="utf-8"))
+        tree = tree_of(file)
         for node in ast.walk(tree):
             if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == name:
                 found.append((file, node, tree))

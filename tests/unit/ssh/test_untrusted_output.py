@@ -44,6 +44,7 @@ from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.probe import MOST_ANSWER, Probe, Refused
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
+from tests.unit.source import tree_of
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
 from tests.unit.sshd import Server
 
@@ -123,8 +124,10 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
 def _probe_locations() -> Iterator[tuple[str, str, int]]:
     """List the places where the package builds a probe, as module, enclosing constant or function, and line."""
     for file in sorted((ROOT / "swarmbook").rglob("*.py")):
+        if "Probe(" not in file.read_text(encoding="utf-8"):
+            continue
         module = ".".join(file.relative_to(ROOT).with_suffix("").parts)
-        for top in ast.parse(file.read_text(encoding="utf-8")).body:
+        for top in tree_of(file).body:
             for node in ast.walk(top):
                 if not (isinstance(node, ast.Call) and ast.unparse(node.func) == "Probe"):
                     continue

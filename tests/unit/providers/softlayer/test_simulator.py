@@ -17,6 +17,7 @@ from SoftLayer import auth, transports
 from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 from swarmbook.providers.softlayer.simulator.faults import ServiceError
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
+from tests.unit.source import nodes_of
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJm5hn7tLcyTyPHwZ1cWu9oTqGQ2nXm3Qd0p0r3m1cPZ someone"
 FINGERPRINT = "45:28:4c:51:2c:c4:17:25:5c:37:55:fb:7e:44:6b:b7"  # from `ssh-keygen -E md5 -lf`
@@ -297,7 +298,7 @@ def test_the_simulator_imports_nothing_from_the_softlayer_provider(root: Path) -
     for file in files:
         package = ".".join(file.parent.relative_to(root).parts)
         names: list[str] = []
-        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        for node in nodes_of(file):
             if isinstance(node, ast.ImportFrom):
                 module = resolve_name("." * node.level + (node.module or ""), package)
                 names += [f"{module}.{alias.name}" for alias in node.names]
