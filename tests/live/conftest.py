@@ -45,7 +45,7 @@ from swarmbook.providers.softlayer.simulator.service import lab_name
 ROOT = Path(swarmbook.__file__).resolve().parents[1]
 LABEL = "swarmbook.cluster"
 #: The slowest test files. They start first, so that `make test-live` does not end with one worker running alone.
-SLOWEST_FILES = {f"test_{name}" for name in ("cloud_samples", "destructive", "recovery", "released_production")}
+SLOWEST_FILES = {f"test_{name}" for name in ("cloud_samples", "destructive", "recovery", "released_upgrade")}
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -18,6 +18,8 @@ import pytest
 from .conftest import Lab, until
 from .writer import SQL, ask
 
+pytestmark = pytest.mark.long
+
 NODES = ["b1", "b2"]
 DATA = "/var/lib/docker/volumes/galera-data/_data"
 
@@ -141,7 +143,6 @@ def archived(lab: Lab) -> list[dict[str, str]]:
     ]
 
 
-@pytest.mark.long
 def test_a_restore_by_gtid_stops_before_a_dropped_table(lab: Lab) -> None:
     ensure_backup(lab)
     lab.book("backup").expect(0)
@@ -171,7 +172,6 @@ def test_a_restore_by_gtid_stops_before_a_dropped_table(lab: Lab) -> None:
     lab.book("archive").refused(2, "swarmbook backup PARAMS")
 
 
-@pytest.mark.long
 def test_a_restore_by_time_uses_segments_from_two_members(lab: Lab) -> None:
     ensure_backup(lab)
     lab.book("backup").expect(0)
@@ -197,7 +197,6 @@ def test_a_restore_by_time_uses_segments_from_two_members(lab: Lab) -> None:
     assert checksums(lab) == before
 
 
-@pytest.mark.long
 def test_an_unreachable_point_in_time_is_refused_without_changes(lab: Lab) -> None:
     ensure_backup(lab)
     lab.book("backup").expect(0)
@@ -235,7 +234,6 @@ def test_an_unreachable_point_in_time_is_refused_without_changes(lab: Lab) -> No
     )
 
 
-@pytest.mark.long
 def test_an_impossible_restore_is_refused_without_changes(lab: Lab, tmp_path: Path) -> None:
     ensure_backup(lab)
     foreign = ["backup", "--stdin", "--stdin-filename", "galera.mbstream"]
@@ -271,7 +269,6 @@ def test_an_impossible_restore_is_refused_without_changes(lab: Lab, tmp_path: Pa
     restic(lab, "forget", other)
 
 
-@pytest.mark.long
 def test_a_backup_succeeds_during_schema_changes(lab: Lab) -> None:
     ensure_backup(lab)
     running, number = lab.start("backup", "--verify"), 0
@@ -283,7 +280,6 @@ def test_a_backup_succeeds_during_schema_changes(lab: Lab) -> None:
     running.wait().expect(0)
 
 
-@pytest.mark.long
 def test_a_backup_that_fails_leaves_no_snapshot(lab: Lab) -> None:
     ensure_backup(lab)
     before = len(snapshots(lab))
@@ -296,7 +292,6 @@ def test_a_backup_that_fails_leaves_no_snapshot(lab: Lab) -> None:
     assert not list((repository(lab) / "locks").iterdir()), "restic left a lock behind"
 
 
-@pytest.mark.long
 def test_backup_reports_a_repository_that_another_restic_has_locked(lab: Lab) -> None:
     """A restic backup that waits for its input holds a shared lock. Pruning needs an exclusive lock."""
     ensure_backup(lab)
@@ -312,7 +307,6 @@ def test_backup_reports_a_repository_that_another_restic_has_locked(lab: Lab) ->
     lab.book("backup").expect(0)
 
 
-@pytest.mark.long
 def test_a_damaged_snapshot_does_not_touch_the_database(lab: Lab) -> None:
     ensure_backup(lab)
     before = checksums(lab)
@@ -330,7 +324,6 @@ def test_a_damaged_snapshot_does_not_touch_the_database(lab: Lab) -> None:
     lab.machine("b1").sh(f"test ! -e {DATA}/restore.new")
 
 
-@pytest.mark.long
 def test_restore_reports_a_damaged_repository(lab: Lab) -> None:
     ensure_backup(lab)
     config = repository(lab) / "config"
@@ -343,7 +336,6 @@ def test_restore_reports_a_damaged_repository(lab: Lab) -> None:
         config.write_bytes(original)
 
 
-@pytest.mark.long
 def test_a_restore_into_a_cluster_without_members_needs_no_confirmation(lab: Lab) -> None:
     """The cluster is destroyed and rebuilt up to the overlay network, so the restore replaces no data."""
     ensure_backup(lab)
@@ -357,7 +349,6 @@ def test_a_restore_into_a_cluster_without_members_needs_no_confirmation(lab: Lab
     assert not changes(lab)
 
 
-@pytest.mark.long
 def test_a_killed_restore_continues_when_it_is_run_again(lab: Lab) -> None:
     """The restore is killed during the download, after the old data is set aside, and during the bootstrap."""
     ensure_backup(lab)
@@ -395,7 +386,6 @@ def public_tables(folder: Path) -> dict[str, str]:
     return {name: "".join((made / file).read_text("latin-1") for file in files) for name, files in names.items()}
 
 
-@pytest.mark.long
 def test_sample_databases_are_restored_to_the_point_before_a_mistake(lab: Lab, tmp_path: Path) -> None:
     lab.ensure_built()
     into = "docker exec -i $(docker ps -q --filter name=galera_b1) mariadb --default-character-set=latin1"
@@ -457,7 +447,6 @@ def systemd_container(lab: Lab, unit: str) -> Iterator[Callable[[str], str]]:
         subprocess.run(["ip", "netns", "delete", network], check=True)
 
 
-@pytest.mark.long
 def test_a_systemd_timer_archives_the_binary_logs_every_minute(lab: Lab) -> None:
     ensure_backup(lab)
     lab.book("backup").expect(0)

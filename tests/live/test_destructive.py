@@ -12,7 +12,8 @@ DISK = "/dev/disk/by-id/lab-second-disk"
 
 @pytest.fixture(scope="module")
 def lab(make_lab):
-    lab = make_lab(NODES, swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL)
+    lab = make_lab(NODES, swarm_managers=1, lab_disk_gb=3, mariadb_port=SQL, backup_keep="1 last")
+    lab.params["backup_repository"] = str(lab.home / "backups")
     lab.ensure_built()
     ask(lab, "x1", "CREATE TABLE kept (id INT PRIMARY KEY)")
     ask(lab, "x1", "INSERT INTO kept VALUES (1), (2)")
@@ -23,6 +24,19 @@ def stored_ids(lab, node):
     return [number for (number,) in ask(lab, node, "SELECT id FROM kept ORDER BY id")]
 
 
+def backups(lab):
+    return [snapshot.id for snapshot in repository(lab).contents().snapshots if snapshot.complete]
+
+
+def test_a_restore_replaces_the_data_of_every_member_only_after_confirmation(lab):
+    lab.book("backup").expect(0)
+    ask(lab, "x1", "UPDATE kept SET id = 3 WHERE id = 2")
+    lab.book("restore").refused(2, "RESTORE", "--yes")
+    assert [stored_ids(lab, node) for node in NODES] == [[1, 3]] * 2
+    lab.book("restore", "--yes").expect(0)
+    assert [stored_ids(lab, node) for node in NODES] == [[1, 2]] * 2
+
+
 def test_a_replacement_node_receives_all_rows(lab):
     before = {node: lab.machine(node).inspect()["Id"] for node in NODES}
     stop = "docker service scale galera_x2=0"
@@ -31,7 +45,7 @@ def test_a_replacement_node_receives_all_rows(lab):
     until(lambda: ask(lab, "x1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "1")
     lab.book("replace", "x2").expect(2, "CANCEL")
     assert lab.machine("x2").inspect()["Id"] == before["x2"]
-    with written(lab, NODES, ["x1"]):
+    with written(lab, NODES, ["x1"], pause=0.05):
         lab.book("replace", "x2", "--yes").expect(0)
     assert [lab.machine(node).inspect()["Id"] == before[node] for node in NODES] == [True, False]
     assert stored_ids(lab, "x2") == [1, 2]
@@ -40,7 +54,7 @@ def test_a_replacement_node_receives_all_rows(lab):
 def test_removing_a_node_deletes_its_disk_and_keeps_every_commit(lab):
     lab.book("scale", nodes=["x1"]).expect(2, "CANCEL")
     assert lab.machine("x2").exists
-    with written(lab, ["x1"], ["x1"]):
+    with written(lab, ["x1"], ["x1"], pause=0.05):
         lab.book("scale", "--yes", nodes=["x1"]).expect(0)
     lab.params["nodes"] = ["x1"]
     assert [name for name in lab.leftovers() if "-x2" in name] == []
@@ -73,12 +87,10 @@ def test_an_import_and_a_dropped_column_need_confirmation(lab):
 
 
 def test_retention_deletes_only_the_oldest_backup(lab):
-    lab.params |= {"backup_repository": str(lab.home / "backups"), "backup_keep": "1 last"}
-    taken = []
-    for _ in range(2):
-        lab.book("backup").expect(0)
-        taken.append([snapshot.id for snapshot in repository(lab).contents().snapshots if snapshot.complete])
-    assert len(taken[0]) == len(taken[1]) == 1 and taken[0] != taken[1]
+    before = backups(lab)
+    lab.book("backup").expect(0)
+    after = backups(lab)
+    assert len(before) == len(after) == 1 and before != after
 
 
 def test_prune_keeps_the_users_images_and_tags(lab):

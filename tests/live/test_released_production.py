@@ -10,6 +10,8 @@ from .production import WRITER, archived, outside_servers, parameters, repositor
 from .releases import Release
 from .writer import ask, written
 
+pytestmark = pytest.mark.long
+
 RELEASE = "edee5f5"
 NODES = ["u1", "u2"]
 ACCOUNTS = {"mariadb_databases": ["shop"], "mariadb_users": ["report"], "mariadb_grants": ["SELECT on shop to report"]}
@@ -67,7 +69,6 @@ def test_the_released_notebooks_upgrade_the_cluster_without_losing_a_commit(rele
     lab.swarmbook("audit", str(released.first_run)).expect(0)
 
 
-@pytest.mark.long
 def test_monitoring_works_after_the_upgrade_and_no_changes_remain(released):
     lab = released.lab
     lab.book("run").expect(0)
@@ -76,14 +77,12 @@ def test_monitoring_works_after_the_upgrade_and_no_changes_remain(released):
     until(lambda: {alert["name"] for alert in lab.book("alerts", "--json").json} <= {"BackupAge"}, pause=2)
 
 
-@pytest.mark.long
 def test_scheduled_backups_of_an_earlier_release_can_be_restored(released):
     lab = released.lab
     lab.book("restore", "--only", "app.kept", "--to", released.gtid).expect(0)
     assert as_root(lab, "u2", "SELECT id FROM app_restored.kept ORDER BY id").split() == ["1", "2"]
 
 
-@pytest.mark.long
 def test_a_recovery_kit_from_an_earlier_release_rebuilds_the_cluster(released, outside, make_lab):
     lab = released.lab
     account = as_root(lab, "u1", "SHOW GRANTS FOR report")

@@ -38,10 +38,11 @@ class Writer:
     """Inserts numbered rows and records the acknowledged ones. A failed commit is retried once, on the next node.
 
     The client uses one of ``nodes`` until that node fails. ``at`` is the member's port or the endpoint's port.
+    ``pause`` is the time between rows, in seconds. Without it, the client uses a whole core.
     """
 
-    def __init__(self, lab: Lab, nodes: Sequence[str], at: int = SQL) -> None:
-        self.lab, self.nodes, self.at = lab, list(nodes), at
+    def __init__(self, lab: Lab, nodes: Sequence[str], at: int = SQL, pause: float = 0) -> None:
+        self.lab, self.nodes, self.at, self.pause = lab, list(nodes), at, pause
         self.acknowledged: list[int] = []
         self.lost_twice: list[str] = []
         self._done = threading.Event()
@@ -65,7 +66,7 @@ class Writer:
 
     def _write(self) -> None:
         number = 0
-        while not self._done.is_set():
+        while not self._done.wait(self.pause):
             number += 1
             failed, deadline = list[str](), time.monotonic() + _HANDOVER_S
             while len(failed) < 2:
@@ -97,12 +98,12 @@ class Writer:
 
 
 @contextlib.contextmanager
-def written(lab: Lab, nodes: list[str], clients: Sequence[str], at: int = SQL) -> Iterator[None]:
+def written(lab: Lab, nodes: list[str], clients: Sequence[str], at: int = SQL, pause: float = 0) -> Iterator[None]:
     """Keep inserting rows within the context.
 
     Assert that no insert failed twice, and that all ``nodes`` get every commit.
     """
-    with Writer(lab, clients, at) as writer:
+    with Writer(lab, clients, at, pause) as writer:
         yield
     assert writer.acknowledged and not writer.lost_twice, writer.lost_twice[:5]
     for node in nodes:

@@ -1,0 +1,19 @@
+"""A cluster built by release 0.2.0 upgrades in place. test_released_production.py adds backups and monitoring."""
+
+from .releases import Release
+from .test_released_production import NODES, RELEASE, member_image
+from .writer import SQL, ask, written
+
+
+def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path):
+    lab = make_lab(NODES, swarm_managers=1, mariadb_port=SQL)
+    Release(RELEASE, lab, tmp_path).swarmbook("run")
+    first_run = lab.runs[-1]
+    ask(lab, "u1", "CREATE TABLE kept (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_2")
+    images = {node: member_image(lab, node) for node in NODES}
+    with written(lab, NODES, NODES, pause=0.05):
+        lab.book("run").expect(0)
+    for node in NODES:
+        assert member_image(lab, node) not in ("", images[node])
+        assert ask(lab, node, "SELECT id FROM kept ORDER BY id") == [(1,), (2,)]
+    lab.swarmbook("audit", str(first_run)).expect(0)
