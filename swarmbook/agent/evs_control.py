@@ -33,7 +33,7 @@ class TimeoutControl:
         """Apply the timeouts that the policy calls for, if they have changed."""
         now, self._peers = time.monotonic(), poll.peers
         timeouts = self._policy.next_timeouts(
-            poll.view_id, poll.primary and poll.synced, now, len(poll.view), self.link_closed()
+            poll.view_id, poll.primary and poll.synced, now, len(poll.view), self._links.any_closed(self._peers)
         )
         if timeouts is None:
             return

@@ -85,12 +85,14 @@ class TimeoutPolicy:
         """
         if self._short is None:
             return None
-        if view != self._view or not synced:
+        # On a failing link, only some members would shorten their timeouts. They would then disagree on whether to evict
+        # its member, and Galera would split the whole group.
+        if view != self._view or not synced or (broken and not self.is_short):
             self._view, self._stable_since = view, now
         settled = now - self._stable_since >= GROUP_STABLE_AFTER_S
         # A partitioned large group keeps its timeouts, so that the partitions can merge again.
         large = members > MAX_SMALL_GROUP_SIZE or (self._applied == LARGE_GROUP_TIMEOUTS and not synced)
-        short = TIMEOUTS_AFTER_DISCONNECT if broken and self.is_short else self._short
+        short = TIMEOUTS_AFTER_DISCONNECT if broken else self._short
         desired = LARGE_GROUP_TIMEOUTS if large else short if settled else LONG_TIMEOUTS
         return desired if desired != self._applied else None
 

@@ -48,23 +48,18 @@ def test_postpone_delays_the_short_timeouts_by_a_full_stability_period() -> None
     assert policy.next_timeouts("one", True, 2 * GROUP_STABLE_AFTER_S, 3) == SHORT_TIMEOUTS["fast"]
 
 
-def test_a_closed_connection_does_not_shorten_the_long_timeouts() -> None:
+def test_a_closed_connection_extends_the_long_timeouts_and_shortens_the_short_ones() -> None:
     policy = TimeoutPolicy("lan")
     policy.next_timeouts("one", True, 0.0, 3)
-    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S - 1, 3, True) is None, (
-        "an unstable group keeps the long timeouts"
-    )
-    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S, 3, True) == SHORT_TIMEOUTS["lan"], (
-        "the normal short timeouts come first"
-    )
+    assert policy.next_timeouts("one", True, 9.0, 3, True) is None
+    assert policy.next_timeouts("one", True, 8.0 + GROUP_STABLE_AFTER_S, 3) is None
+    assert policy.next_timeouts("one", True, 9.0 + GROUP_STABLE_AFTER_S, 3) == SHORT_TIMEOUTS["lan"]
     policy.record_applied(SHORT_TIMEOUTS["lan"])
-    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 1, 3, True) == TIMEOUTS_AFTER_DISCONNECT
+    assert policy.next_timeouts("one", True, 30.0, 3, True) == TIMEOUTS_AFTER_DISCONNECT
     policy.record_applied(TIMEOUTS_AFTER_DISCONNECT)
-    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 2, 3, True) is None
-    assert policy.next_timeouts("one", True, GROUP_STABLE_AFTER_S + 3, 3, False) == SHORT_TIMEOUTS["lan"], (
-        "the connection is back"
-    )
-    assert policy.next_timeouts("two", True, GROUP_STABLE_AFTER_S + 4, 2, False) == LONG_TIMEOUTS
+    assert policy.next_timeouts("one", True, 31.0, 3, True) is None
+    assert policy.next_timeouts("one", True, 32.0, 3, False) == SHORT_TIMEOUTS["lan"], "the connection is back"
+    assert policy.next_timeouts("two", True, 33.0, 2, False) == LONG_TIMEOUTS
 
 
 @given(st.lists(st.tuples(st.floats(0.05, 30.0), st.sampled_from("ab"), st.booleans()), max_size=60))
