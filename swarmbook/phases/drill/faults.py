@@ -272,7 +272,7 @@ FAULTS: Mapping[str, Fault] = {
         "Writes pause repeatedly, and the writer may change.",
         "The cluster tolerates interruptions shorter than `evs.suspect_timeout`. "
         "After a longer interruption, the other members elect a new writer. "
-        "Rarely, they cannot agree on the old writer's last messages, and the pause exceeds 15 s.",
+        "Consecutive pauses can add up to more than 15 s.",
         "Repair the network link.",
     ),
     "leader": Fault(
