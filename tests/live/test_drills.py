@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import secrets
 import sys
 from collections.abc import Callable
 from typing import get_args
@@ -42,12 +41,17 @@ def test_the_disk_drill_restarts_a_swarm_manager_that_the_full_disk_stopped(lab)
         machine.sh("for log in /var/lib/docker/swarm/raft/wal*/*.wal; do fallocate --dig-holes $log; done")
 
     def a_manager_has_stopped():
-        for machine in machines:
-            machine.try_sh(f"timeout 5 docker node update --label-add filler={secrets.token_hex(2048)} d1")
         return any(machine.sh("docker info -f '{{.Swarm.LocalNodeState}}'") == "error" for machine in machines)
 
-    drill = lab.start("drill", "--fault", "disk", "--seed", "7")
-    drill.until(a_manager_has_stopped, pause=1)
+    # Docker restarts a failed manager after 16 s, and gives up only if the disk is still full. The first write must
+    # therefore fail early in the drill's 25 s, so a loop on a node keeps writing to the Raft log.
+    update = "timeout 2 docker node update --label-add filler=$(head -c 3072 /dev/urandom | base64 -w 0) d1"
+    machines[1].sh(f"touch /run/filler; (while [ -e /run/filler ]; do {update}; sleep 0.2; done) > /dev/null 2>&1 &")
+    try:
+        drill = lab.start("drill", "--fault", "disk", "--seed", "7")
+        drill.until(a_manager_has_stopped, pause=1)
+    finally:
+        machines[1].sh("rm /run/filler")
     drill.wait().expect(0)
     lab.machine("d1").sh("docker node update --label-rm filler d1")
     lab.book("verify").expect(0)
