@@ -44,13 +44,13 @@ from swarmbook.providers.softlayer.simulator.service import lab_name
 # The tests use the installed package and the notebooks next to it.
 ROOT = Path(swarmbook.__file__).resolve().parents[1]
 LABEL = "swarmbook.cluster"
-#: The slowest test files. They start first, so that `make test-live` does not end with one worker running alone.
-SLOWEST_FILES = {f"test_{name}" for name in ("cloud_samples", "destructive", "recovery", "released_upgrade")}
+#: The files that are quickest in `make test-live`. They start last, so that it does not end with one worker running alone.
+QUICKEST_FILES = {"test_hardship", "test_ownership"}
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     here = Path(__file__).parent
-    items.sort(key=lambda item: item.path.stem not in SLOWEST_FILES)
+    items.sort(key=lambda item: item.path.stem in QUICKEST_FILES)
     for item in items:
         if here in item.path.parents:
             item.add_marker(pytest.mark.live)

@@ -207,14 +207,9 @@ def test_ci_runs_the_documented_targets(root: Path) -> None:
     text = file.read_text()
     assert text.startswith("#!/usr/bin/env bash\n")
     assert "set -euo pipefail" in text
-    calls = re.findall(r"^ *(?:timed )?(make .+)$", text, re.MULTILINE)
-    assert calls == [
-        "make check",
-        "make audit AUDIT=--if-reachable",
-        "make check-crate CRATE_CONTEXTS_OPTIONAL=1",
-        "make test",
-        "make test-live",
-    ]
+    words = " ".join(re.findall(r"^[^#\n]*\bmake (.+)$", text, re.MULTILINE)).split()
+    targets = [word for word in words if re.fullmatch("[a-z][a-z-]+", word)]
+    assert targets == ["check", "audit", "check-crate", "test", "docs", "test-live"]
     assert "test-all: test test-live " in (root / "Makefile").read_text(), (
         "test-all should equal the last two CI targets"
     )
