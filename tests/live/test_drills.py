@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import get_args
 
 import pytest
 
 from swarmbook.params import Params
 
-from .conftest import Lab
+from .conftest import Lab, until
 
 pytestmark = pytest.mark.long
 FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
@@ -34,6 +35,19 @@ def test_a_drill_without_an_endpoint_names_the_notebook_to_run(lab: Lab) -> None
     lab.book("run", "--only", "20").expect(0)
 
 
+#: Docker restarts a failed manager after 16 s, and gives up only if the disk is still full. On a slow computer, the
+#: drill's usual 25 s are too short for that.
+LONGER_DISK_DRILL = """
+import dataclasses, json, sys
+from swarmbook.notebook import open_book
+from swarmbook.phases.drill import run, stalls
+
+stalls._FAULT_DURATION_S *= 3
+with open_book(sys.argv[1]) as book:
+    print(json.dumps(dataclasses.asdict(run.run_drill(book, "disk", 7, lambda _: None).result)))
+"""
+
+
 def test_the_disk_drill_restarts_a_swarm_manager_that_the_full_disk_stopped(lab):
     lab.ensure_built()
     machines = [lab.machine(node) for node in lab.params["nodes"]]
@@ -43,16 +57,17 @@ def test_the_disk_drill_restarts_a_swarm_manager_that_the_full_disk_stopped(lab)
     def a_manager_has_stopped():
         return any(machine.sh("docker info -f '{{.Swarm.LocalNodeState}}'") == "error" for machine in machines)
 
-    # Docker restarts a failed manager after 16 s, and gives up only if the disk is still full. The first write must
-    # therefore fail early in the drill's 25 s, so a loop on a node keeps writing to the Raft log.
     update = "timeout 2 docker node update --label-add filler=$(head -c 3072 /dev/urandom | base64 -w 0) d1"
     machines[1].sh(f"touch /run/filler; (while [ -e /run/filler ]; do {update}; sleep 0.2; done) > /dev/null 2>&1 &")
-    try:
-        drill = lab.start("drill", "--fault", "disk", "--seed", "7")
-        drill.until(a_manager_has_stopped, pause=1)
-    finally:
-        machines[1].sh("rm /run/filler")
-    drill.wait().expect(0)
+    with ThreadPoolExecutor() as pool:
+        drill = pool.submit(lab.call, [sys.executable, "-c", LONGER_DISK_DRILL, lab.file()])
+        try:
+            until(lambda: a_manager_has_stopped() or drill.done(), pause=1)
+            assert not drill.done(), drill.result()
+        finally:
+            machines[1].sh("rm /run/filler")
+    result = drill.result().expect(0).json
+    assert result["whole_s"] is not None and result["kept"] and not result["unhealed"] and not result["not_done"]
     lab.machine("d1").sh("docker node update --label-rm filler d1")
     lab.book("verify").expect(0)
 
