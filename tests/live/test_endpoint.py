@@ -396,6 +396,21 @@ def test_a_writer_hands_over_when_it_is_stopped(lab: Lab, load: Callable[[], Loa
 
 
 @pytest.mark.long
+def test_a_writer_that_an_operator_reconnects_to_the_cluster_rejoins_without_data_loss(lab, load):
+    """Galera cannot reconnect with the timeouts that the agent has set, so the agent restarts the server."""
+    lab.ensure_built()
+    first = writer(lab)
+    before = container(lab, first)
+    with load() as running:
+        inside(lab, first, "mariadb -e 'SET GLOBAL wsrep_cluster_address = @@wsrep_cluster_address'")
+        until(lambda: container(lab, first) not in ("", before), why="the member was not restarted")
+        running.wait_for_commits()
+        assert writer(lab) != first
+    assert not running.overlap
+    running.assert_no_commit_lost()
+
+
+@pytest.mark.long
 def test_a_frozen_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[[], Load]) -> None:
     """When the old writer resumes, it must discover that it has lost the role."""
     lab.ensure_built()
