@@ -154,28 +154,53 @@ def test_a_member_failure_with_unequal_suspect_timeouts_does_not_stop_the_cluste
     wait_until_all_serve(lab)
 
 
+def link_commands(lab, node):
+    """Return the commands that break and repair a member's link to the other members."""
+    pid = lab.machine(node).sh(f"docker inspect -f {{{{.State.Pid}}}} {MEMBER}")
+    iptables = f"nsenter -t {pid} -n iptables"
+    rule = "-p tcp -m multiport --ports 4567 ! --tcp-flags RST RST -j REJECT --reject-with tcp-reset"
+    return f"{iptables} -I INPUT {rule} && {iptables} -I OUTPUT {rule}", f"{iptables} -F"
+
+
+@pytest.mark.long
+def test_an_evicted_member_is_not_readmitted_while_its_link_is_still_failing(lab):
+    lab.ensure_built()
+    wait_until_all_serve(lab)
+    r3, (disconnect, reconnect) = lab.machine("r3"), link_commands(lab, "r3")
+
+    def status(name):
+        return int(ask(lab, "r1", f"SHOW STATUS LIKE 'wsrep_cluster_{name}'")[0][1])
+
+    before = status("conf_id")
+    try:
+        r3.sh(disconnect)
+        until(lambda: status("size") == 2, pause=0.2)
+        r3.sh(f"{reconnect}; sleep 7; {disconnect}; sleep 1")
+    finally:
+        r3.sh(reconnect)
+    assert (status("size"), status("conf_id")) == (2, before + 1)
+    wait_until_all_serve(lab)
+
+
 @pytest.mark.long
 def test_a_joiner_that_is_lost_during_the_membership_change_is_dropped_before_the_install_timeout(lab):
     """r3 asks to rejoin while r2 is frozen, so the change cannot finish before r3 is disconnected again."""
     lab.ensure_built()
     wait_until_all_serve(lab)
-    r3 = lab.machine("r3")
-    iptables = f"nsenter -t {r3.sh(f'docker inspect -f {{{{.State.Pid}}}} {MEMBER}')} -n iptables"
-    rule = "-p tcp -m multiport --ports 4567 ! --tcp-flags RST RST -j REJECT --reject-with tcp-reset"
-    disconnect, reconnect = f"{iptables} -I INPUT {rule} && {iptables} -I OUTPUT {rule}", f"{iptables} -F"
+    r3, (disconnect, reconnect) = lab.machine("r3"), link_commands(lab, "r3")
 
     def status(name):
         return as_root(lab, "r1", f"SHOW STATUS LIKE 'wsrep_{name}'").split()[1]
 
-    def wait_for_suspect_timeout(seconds):
-        until(lambda: {float(as_root(lab, node, SUSPECT_TIMEOUT).split()[1]) for node in NODES[:2]} == {seconds})
+    def suspect_timeouts():
+        return {float(as_root(lab, node, SUSPECT_TIMEOUT).split()[1]) for node in NODES[:2]}
 
     def interrupt_a_join():
         r3.sh(reconnect)
-        until(lambda: status("cluster_size") == "3")
-        wait_for_suspect_timeout(2)
+        until(lambda: status("cluster_size") == "3" and states(lab)["r3"] == "Synced, Primary")
         r3.sh(disconnect)
-        wait_for_suspect_timeout(5)
+        until(lambda: status("cluster_size") == "2" and suspect_timeouts() == {5})
+        time.sleep(16)  # until r3 may rejoin
         with ThreadPoolExecutor() as pool:
             pool.submit(lab.machine("r2").sh, "pkill -STOP -x mariadbd; sleep 3; pkill -CONT -x mariadbd")
             r3.sh(f"sleep 0.5; {reconnect}; sleep 2; {disconnect}")
@@ -187,11 +212,14 @@ def test_a_joiner_that_is_lost_during_the_membership_change_is_dropped_before_th
 
     try:
         before = expired_timers()
+        until(lambda: suspect_timeouts() == {2})
+        as_root(lab, "r2", "SET GLOBAL wsrep_desync = ON")  # keeps the long timeouts, so that r2 is not evicted
         until(interrupt_a_join)
         until(lambda: status("evs_state") == "OPERATIONAL")
         assert (status("cluster_status"), status("cluster_size"), expired_timers()) == ("Primary", "2", before)
     finally:
         r3.sh(reconnect)
+        as_root(lab, "r2", "SET GLOBAL wsrep_desync = OFF")
     wait_until_all_serve(lab)
 
 
