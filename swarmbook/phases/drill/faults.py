@@ -269,10 +269,9 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "flap": Fault(
         "The writer's network link drops five times, for up to 3 s each", _flap, 110,
-        "Writes pause repeatedly, and the writer may change.",
+        "Writes pause, and the writer may change.",
         "The cluster tolerates interruptions shorter than `evs.suspect_timeout`. "
-        "After a longer interruption, the other members elect a new writer. "
-        "Consecutive pauses can add up to more than 15 s.",
+        "After a longer interruption, the other members elect a new writer.",
         "Repair the network link.",
     ),
     "leader": Fault(
