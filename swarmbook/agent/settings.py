@@ -21,7 +21,7 @@ _VARIABLES = {
     "GALERA_MEMBER": (f"{_NAME}+", ""),
     "GALERA_PEERS": (f"{_NAME}+", ""),
     "GALERA_SUBNET": (r"[0-9.]+/[0-9]+", ""),
-    "GALERA_DATABASE": (f"{_NAME}*", ""),
+    "GALERA_DATABASE": (r"[A-Za-z0-9._ \u00a1-\uffff-]*", ""),
     "GALERA_USER": (f"(?!(root|mysql)$){_NAME}*", ""),
     "GALERA_NETWORK": ("lan|fast|wan", "lan"),
     "GALERA_GCACHE_MB": ("[0-9]+", "128"),

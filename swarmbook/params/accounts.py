@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -40,8 +41,9 @@ def parse_grant(entry: str) -> tuple[str, str, frozenset[str]]:
         >>> parse_grant("all privileges on shop to etl")
         ('etl', 'shop', frozenset({'ALL'}))
     """
-    *privileges, _, database, _, user = entry.split()
-    names = {name.strip().removesuffix(" PRIVILEGES") for name in " ".join(privileges).upper().split(",")}
+    privileges, target = re.split(" on | ON ", entry, maxsplit=1)
+    database, _, user = target.rsplit(" ", 2)
+    names = {name.strip().removesuffix(" PRIVILEGES") for name in " ".join(privileges.split()).upper().split(",")}
     return user, database, frozenset(names)
 
 

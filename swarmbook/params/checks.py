@@ -28,7 +28,7 @@ _SYSTEM_FOLDERS = (
 _SHARED_FOLDERS = ("/", "/home", "/media", "/mnt", "/opt", "/var", "/var/lib")
 
 #: User names that MariaDB or swarmbook reserves. swarmbook has its own login and schema for verification.
-_RESERVED_USERS = ("root", "mysql", "swarmbook", "public", "mariadb")
+_RESERVED_USERS = ("root", "mysql", "swarmbook", "public", "mariadb", "mariadb.sys")
 #: Database names that the user may not declare. `test` is included because it is dropped when a cluster is
 #: bootstrapped.
 _RESERVED_SCHEMAS = (
@@ -242,7 +242,7 @@ def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     yield from _check_service_names(p, invalid)
     yield from _check_users_and_grants(p, invalid)
     for key in ("mariadb_user", "mariadb_admin"):
-        if getattr(p, key) in _RESERVED_USERS:
+        if getattr(p, key).lower() in _RESERVED_USERS:
             yield Mistake(
                 0,
                 key,
@@ -277,11 +277,12 @@ def _check_users_and_grants(p: Params, invalid: set[str]) -> Iterator[Mistake]:
             yield Mistake(0, "mariadb_databases", what, "choose another name")
     users = [parse_user(entry)[0] for entry in p.mariadb_users]
     for name in dict.fromkeys(users):
-        if name in _RESERVED_USERS or re.fullmatch(r"swarmbook_.*|standby_\d+", name):
+        if name.lower() in _RESERVED_USERS or re.fullmatch(r"swarmbook_.*|standby_\d+", name):
             what = f"{name} is an account name that MariaDB or swarmbook reserves"
             yield Mistake(0, "mariadb_users", what, "choose another name")
         elif (
-            users.count(name) > 1
+            # Names that differ only in case would share a password file on some file systems.
+            [user.lower() for user in users].count(name.lower()) > 1
             or name == p.mariadb_admin
             or (name == p.mariadb_user and "mariadb_user" not in invalid)
         ):

@@ -52,6 +52,12 @@ _SFTP_USER = "[A-Za-z0-9_][A-Za-z0-9_.-]*@"
 #: Excludes @, so that a URL with a password (user:password@host) cannot match as a path.
 _URL_PATH_CHARACTER = "[A-Za-z0-9._~%+=,/-]"
 _LOGIN_SYNTAX = "[USER@]ADDRESS[:PORT]"
+#: The name of a database or a table. It may have single spaces between words.
+_IDENTIFIER = r"[\p{L}\p{N}_]( ?[\p{L}\p{M}\p{N}_.-])*"
+_DATABASE_NAME_SYNTAX = "a database name of letters, digits, spaces and _ . -"
+#: The name of a database user. It is ASCII, because it also appears in file names and certificates.
+USER_PATTERN = "[A-Za-z0-9_][A-Za-z0-9_.-]{0,31}"
+_USER_NAME_SYNTAX = "a user name of ASCII letters, digits and _ . -"
 
 Name = Annotated[
     str,
@@ -210,12 +216,7 @@ SmtpServer = Annotated[
     ),
 ]
 DatabaseOrTable = Annotated[
-    str,
-    string_constraints(
-        r"^([A-Za-z0-9_][A-Za-z0-9_-]{0,63}(\.[A-Za-z0-9_][A-Za-z0-9_-]{0,63})?)?$",
-        "DATABASE, DATABASE.TABLE, or empty",
-        129,
-    ),
+    str, string_constraints(rf"^({_IDENTIFIER}(\.{_IDENTIFIER})?)?$", "DATABASE, DATABASE.TABLE, or empty", 129)
 ]
 MachineImage = Annotated[
     str,
@@ -245,18 +246,9 @@ SshKeyLabel = Annotated[
     string_constraints("^([A-Za-z0-9_.@][A-Za-z0-9_.@-]*)?$", "a label of letters, digits and _ . @ -, or empty", 128),
 ]
 OptionalDatabaseName = Annotated[
-    str,
-    string_constraints(
-        "^([A-Za-z][A-Za-z0-9_]{0,63})?$", "a database name of letters, digits and underscores, or empty", 64
-    ),
+    str, string_constraints(f"^({_IDENTIFIER})?$", f"{_DATABASE_NAME_SYNTAX}, or empty", 64)
 ]
-#: A table name as the server lists it. MariaDB allows more characters, but they are rare.
-Table = Annotated[
-    str,
-    string_constraints(
-        r"^[A-Za-z0-9_][A-Za-z0-9_-]{0,63}\.[A-Za-z0-9_][A-Za-z0-9_-]{0,63}$", "a table as DATABASE.TABLE", 129
-    ),
-]
+Table = Annotated[str, string_constraints(rf"^{_IDENTIFIER}\.{_IDENTIFIER}$", "a table as DATABASE.TABLE", 129)]
 Setting = Annotated[
     str,
     string_constraints(
@@ -265,29 +257,19 @@ Setting = Annotated[
         4096,
     ),
 ]
-OptionalUserName = Annotated[
-    str,
-    string_constraints(
-        "^([a-z][a-z0-9_]{0,31})?$", "a user name of lowercase letters, digits and underscores, or empty", 32
-    ),
-]
-DatabaseName = Annotated[
-    str, string_constraints("^[A-Za-z][A-Za-z0-9_]{0,63}$", "a database name of letters, digits and underscores", 64)
-]
-_USER = "[a-z][a-z0-9_]{0,31}"
-UserName = Annotated[
-    str, string_constraints(f"^{_USER}$", "a user name of lowercase letters, digits and underscores", 32)
-]
+OptionalUserName = Annotated[str, string_constraints(f"^({USER_PATTERN})?$", f"{_USER_NAME_SYNTAX}, or empty", 32)]
+DatabaseName = Annotated[str, string_constraints(f"^{_IDENTIFIER}$", _DATABASE_NAME_SYNTAX, 64)]
+UserName = Annotated[str, string_constraints(f"^{USER_PATTERN}$", _USER_NAME_SYNTAX, 32)]
 DeclaredUser = Annotated[
     str,
     string_constraints(
-        f"^{_USER}(={REFERENCE_PATTERN[1:-1]})?$", "a lowercase user name, NAME=env:VARIABLE or NAME=file:PATH", 4096
+        f"^{USER_PATTERN}(={REFERENCE_PATTERN[1:-1]})?$", "a user name, NAME=env:VARIABLE or NAME=file:PATH", 4096
     ),
 ]
 Grant = Annotated[
     str,
     string_constraints(
-        f"^[A-Za-z][A-Za-z, ]* (on|ON) [A-Za-z][A-Za-z0-9_]{{0,63}} (to|TO) {_USER}$",
+        f"^[A-Za-z][A-Za-z, ]* (on|ON) {_IDENTIFIER} (to|TO) {USER_PATTERN}$",
         "a grant such as SELECT, INSERT on shop to report (in quotes if the list is in brackets)",
         400,
     ),

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from swarmbook.components.galera.members import query_probe
+from swarmbook.params.kinds import USER_PATTERN
 from swarmbook.ssh.probe import Probe, line
 
 #: The name of a nonexistent database. A privilege on it marks an account as created for ``mariadb_users``. Unlike a
@@ -24,7 +25,7 @@ SELECT JSON_ARRAY('definer', DEFINER) FROM information_schema.VIEWS WHERE TABLE_
   UNION SELECT JSON_ARRAY('definer', DEFINER) FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA <> 'sys';
 SELECT JSON_ARRAY('definer', definer) FROM mysql.proc UNION SELECT JSON_ARRAY('definer', definer) FROM mysql.event;
 SELECT JSON_ARRAY('grant', SUBSTRING_INDEX(SUBSTRING(GRANTEE, 2), '''', 1), TABLE_SCHEMA, GROUP_CONCAT(PRIVILEGE_TYPE))
-  FROM information_schema.SCHEMA_PRIVILEGES WHERE GRANTEE IN ({{grantees}}) GROUP BY GRANTEE, BINARY TABLE_SCHEMA;
+  FROM information_schema.SCHEMA_PRIVILEGES WHERE GRANTEE IN ({{grantees}}) GROUP BY BINARY GRANTEE, BINARY TABLE_SCHEMA;
 SELECT JSON_ARRAY('other', User, what) FROM (
   SELECT User, Host, 'global privileges' what FROM mysql.global_priv WHERE JSON_VALUE(Priv, '$.access') <> '0'
   UNION SELECT User, Host, 'GRANT OPTION' FROM mysql.db WHERE Grant_priv = 'Y'
@@ -37,8 +38,8 @@ SET @q = IF(EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA =
 EXECUTE IMMEDIATE @q"""  # noqa: S608 - constants
 
 #: Matches a grant's database name only if it has no wildcards. GRANT treats ``%`` and an unescaped ``_`` as wildcards.
-_LITERAL_DATABASE_NAME = re.compile(r"([A-Za-z0-9]|\\_)+")
-_USER, _PRIVILEGE = re.compile("[a-z][a-z0-9_]{0,31}"), re.compile("[A-Z]+( [A-Z]+)*")
+_LITERAL_DATABASE_NAME = re.compile(r"([A-Za-z0-9. \u00a1-\uffff-]|\\_)+")
+_USER, _PRIVILEGE = re.compile(USER_PATTERN), re.compile("[A-Z]+( [A-Z]+)*")
 
 
 @dataclass(frozen=True)

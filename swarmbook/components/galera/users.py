@@ -18,6 +18,7 @@ from nacl.bindings import crypto_scalarmult_ed25519_base
 from swarmbook.base.secrets import Secret, register
 from swarmbook.components.galera.catalog import Catalog
 from swarmbook.components.galera.members import docker_ps_command
+from swarmbook.params.kinds import USER_PATTERN
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
 
@@ -95,11 +96,11 @@ class Logins:
 
 # -- reading accounts --------------------------------------------------------------------------------------------------
 
-_NAME = re.compile("[a-z][a-z0-9_]{0,31}")
+_NAME = re.compile(USER_PATTERN)
 _QUERY = (
     "SELECT JSON_OBJECT('name', User, 'priv', JSON_COMPACT(Priv)) FROM mysql.global_priv "
     "WHERE Host = '%' AND (User IN (NAMES) OR JSON_VALUE(Priv, '$.x509_subject') LIKE 'SUBJECT%') "
-    "AND User REGEXP '^[a-z][a-z0-9_]{0,31}$'; "
+    f"AND User REGEXP '^{USER_PATTERN}$'; "
     "SELECT 'whole'"
 )
 _SCRIPT = """c=$(@!{running} -q | head -n 1)
@@ -113,7 +114,7 @@ def logins_probe(service: str, names: Iterable[str], subject: str) -> Probe[Logi
 
     The probe returns None if the member does not serve.
     """
-    query = _QUERY.replace("NAMES", ", ".join(f"'{name}'" for name in names)).replace("SUBJECT", subject)
+    query = _QUERY.replace("SUBJECT", subject).replace("NAMES", ", ".join(f"'{name}'" for name in names))
     return Probe(sh(_SCRIPT, running=docker_ps_command(service), query=query), read_logins)
 
 

@@ -200,3 +200,19 @@ def test_package_names_cannot_be_apt_options(root: Path) -> None:
 )
 def test_ordinary_backup_and_alert_settings_are_accepted(name: str, value: str) -> None:
     assert accepted(name, value)
+
+
+@pytest.mark.parametrize("name", ["my-shop", "2024_sales", "_old", "Order Details", "example.com", "bücher", "注文"])
+def test_ordinary_database_and_table_names_are_accepted(name: str) -> None:
+    for parameter in ("mariadb_database", "mariadb_databases", "migrate_databases", "alter_database", "restore_into"):
+        assert accepted(parameter, name), parameter
+    assert accepted("restore_only", f"{name}.{name}")
+    assert accepted("mariadb_unreplicated", f"{name}.{name}")
+    assert accepted("mariadb_grants", f"ALL on {name} to app")
+
+
+@pytest.mark.parametrize("name", ["shop-api", "ShopApi", "jane.doe", "3cx"])
+def test_ordinary_user_names_are_accepted(name: str) -> None:
+    for parameter in ("mariadb_user", "mariadb_users", "mariadb_admin", "rotate_users"):
+        assert accepted(parameter, name), parameter
+    assert accepted("mariadb_grants", f"ALL on app to {name}")
