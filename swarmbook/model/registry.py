@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from typing import cast
 
 from swarmbook.base.extensions import extension
+from swarmbook.model.released_steps import IDS_BY_TITLE, PLAN_TITLES_BY_ID, TITLES_BY_ID
 
 
 class Kind(Enum):
@@ -28,16 +28,11 @@ class StepEntry:
     Args:
         function: The step's path below ``swarmbook.phases``. Its cell calls ``module.function(book)``.
         title: The step's heading in the notebook, which reports and progress lines also display.
-        id: The step's ID in JSON output and run records, if it differs from the title. Never change a released ID,
-            because ``swarmbook diff`` uses it to match runs.
-        plan_id_and_title: The step's ID in plans (``Step.name``) and its display title in plans. Set only if they
-            differ.
+            It is also the step's ID in run records. To reword a released title, add it to ``released_steps.py``.
     """
 
     function: str
     title: str
-    id: str = ""
-    plan_id_and_title: tuple[str, str] | None = None
 
     @property
     def module(self) -> str:
@@ -122,13 +117,8 @@ class _RegisteredPhases(Mapping[str, Phase]):
 
 #: The built-in phases by number, in order.
 PHASES: Mapping[str, Phase] = _RegisteredPhases()
-#: The entry for a cell that a user has added to a built-in notebook.
-CUSTOM_CELL = StepEntry("", "Custom cell", id="A cell of one's own")
-
-
-@functools.cache
-def _steps() -> list[StepEntry]:
-    return [CUSTOM_CELL, *(step for phase in PHASES.values() for step in phase.steps)]
+#: The step ID of a cell that a user has added to a built-in notebook.
+CUSTOM_CELL_ID = IDS_BY_TITLE["Custom cell"]
 
 
 def phase_numbers(*kinds: Kind) -> list[str]:
@@ -143,14 +133,14 @@ def phase_of(reference: str) -> Phase:
 
 def step_id(title: str) -> str:
     """Return the ID of the step with this notebook heading. For an unknown heading, return the heading itself."""
-    return next((step.id for step in _steps() if step.id and step.title == title), title)
+    return IDS_BY_TITLE.get(title, title)
 
 
 def step_title(id: str) -> str:
     """Return the title of the step that has this ID in a run record."""
-    return next((step.title for step in _steps() if step.id and step.id == id), id)
+    return TITLES_BY_ID.get(id, id)
 
 
 def plan_title(id: str) -> str:
     """Return the title of the step that has this ID in a plan."""
-    return dict(step.plan_id_and_title for step in _steps() if step.plan_id_and_title).get(id, id)
+    return PLAN_TITLES_BY_ID.get(id, id)

@@ -17,7 +17,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.translate import translate_errors
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
-from swarmbook.model.registry import CUSTOM_CELL, step_title
+from swarmbook.model.registry import CUSTOM_CELL_ID, step_title
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX, RunRecorder
@@ -109,7 +109,7 @@ class InteractiveRecord:
 
     def _start_cell(self, source: str) -> None:
         step = next((step for step in self._remaining_steps if step[1] == source), None)
-        self._title = step[0] if step else self._titles.get(source, CUSTOM_CELL.id)
+        self._title = step[0] if step else self._titles.get(source, CUSTOM_CELL_ID)
         if step:
             self._remaining_steps.remove(step)
         with contextlib.suppress(SwarmbookError), translate_errors():

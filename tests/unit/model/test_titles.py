@@ -16,6 +16,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Record
 from swarmbook.model.registry import plan_title, step_id, step_title
 from swarmbook.model.released_checks import PLACEHOLDER, Section, title_of, titles
+from swarmbook.model.released_steps import IDS_BY_TITLE, PLAN_TITLES_BY_ID
 from swarmbook.model.results import NotebookRecord, StepRecord
 from swarmbook.phases.planner import steps_of
 from swarmbook.record.diff import compare
@@ -44,15 +45,24 @@ def test_every_released_check_id_still_occurs_in_the_source(root: Path) -> None:
 
 
 @pytest.mark.parametrize("number", PHASES)
-def test_the_registry_matches_the_notebook_headings_and_step_names(root: Path, number: str) -> None:
+def test_the_registry_matches_the_notebook_headings(root: Path, number: str) -> None:
     entries = PHASES[number].steps
     notebook = nbformat.read(root / "notebooks" / PHASES[number].file, as_version=4)
-    assert list(filter(None, step_titles(notebook))) == [entry.id or entry.title for entry in entries]
+    assert list(filter(None, step_titles(notebook))) == [step_id(entry.title) for entry in entries]
     lines = {line for cell in notebook.cells for line in cell.source.splitlines()}
-    for entry, step in zip(entries, steps_of(number)):
-        assert f"## {entry.title}" in lines and step_title(entry.id or entry.title) == entry.title
-        if entry.plan_id_and_title:
-            assert isinstance(step, Step) and (step.name, plan_title(step.name)) == entry.plan_id_and_title
+    for entry in entries:
+        assert f"## {entry.title}" in lines and step_title(step_id(entry.title)) == entry.title
+
+
+def test_every_released_step_id_belongs_to_a_step() -> None:
+    step_names: set[str] = set()
+    headings = {"Custom cell"}
+    for number, phase in PHASES.items():
+        step_names.update(step.name for step in steps_of(number) if isinstance(step, Step))
+        headings.update(entry.title for entry in phase.steps)
+    assert IDS_BY_TITLE.keys() <= headings
+    assert PLAN_TITLES_BY_ID.keys() <= step_names
+    assert plan_title("wall") == "firewall"
 
 
 @pytest.mark.parametrize("section", ["check", "value"])
