@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from swarmbook.base.secrets import mask
+from swarmbook.model.change_fields import Field, Fields, values_by_field
 
 __all__ = ["NEW_NODE", "WAITS", "Action", "Change", "Todo", "Word", "by_host", "refuse_unknown", "typed"]
-
-_T = TypeVar("_T")
 
 
 class Word(str, Enum):
@@ -28,137 +27,144 @@ class Word(str, Enum):
 class Action(str, Enum):
     """Every kind of change that a step can make.
 
-    Each action is defined by two strings: its value, and the names of the fields in :attr:`Change.things`, in order. A
-    field written as ``*names`` takes any number of values, and a field written as ``name?`` is optional.
+    Each action is defined by its value, followed by the fields of :attr:`Change.things` in order.
 
     The values are stored in plan files and the ledger. Adding a value is compatible, but renaming a value requires a
     new plan ``FORMAT``.
     """
 
     _value_: str
-    fields: tuple[str, ...]
+    _fields: tuple[Field[Any], ...]
 
-    def __new__(cls, value: str, fields: str = "") -> Action:
+    def __new__(cls, value: str, *fields: Field[Any]) -> Action:
         action = str.__new__(cls, value)
-        action._value_, action.fields = value, tuple(fields.split())
+        action._value_ = value
+        action._fields = fields
         return action
 
+    @property
+    def fields(self) -> tuple[str, ...]:
+        """The names of the action's fields. ``*names`` takes any number of values, and ``name?`` is optional."""
+        return tuple(str(field) for field in self._fields)
+
     # A step in a user's notebook
-    CUSTOM = "custom", "*details"  # details: the user's description of the change
+    CUSTOM = "custom", Fields.details  # details: the user's description of the change
     # 14 and 15: migrations and schema changes
-    OVERWRITE = "overwrite", "*names"
-    IMPORT_DUMP = "import-dump", "name label *databases"  # the label is the dump's SHA-256
-    COPY_DATABASES = "copy-databases", "source *details"
-    REPLICATE = "replicate", "source"
-    CUT_OVER = "cut-over", "source *details"
-    ABANDON_MIGRATION = "abandon-migration", "source"
-    REMOVE_COPY = "remove-copy", "table"
+    OVERWRITE = "overwrite", Fields.names
+    IMPORT_DUMP = "import-dump", Fields.name, Fields.label, Fields.databases  # the label is the dump's SHA-256
+    COPY_DATABASES = "copy-databases", Fields.source, Fields.details
+    REPLICATE = "replicate", Fields.source
+    CUT_OVER = "cut-over", Fields.source, Fields.details
+    ABANDON_MIGRATION = "abandon-migration", Fields.source
+    REMOVE_COPY = "remove-copy", Fields.table
     # Here label is the statement's ID, name is its text, and seconds is the longest write pause.
-    ALTER = "alter", "label name method seconds *details"
+    ALTER = "alter", Fields.label, Fields.name, Fields.method, Fields.seconds, Fields.details
     # 01: the key, the machines, the inventory
-    TAKE_KEY = "take-key", "path"
+    TAKE_KEY = "take-key", Fields.path
     GENERATE_KEY = "generate-key"
     START_ENGINE_HERE = "start-engine-here"
-    CREATE = "create", "*details"  # details: the price, if any
+    CREATE = "create", Fields.details  # details: the price, if any
     ADOPT = "adopt"
-    ORDER = "order", "name *details"  # `name` is the machine type, and `details` is its price
+    ORDER = "order", Fields.name, Fields.details  # `name` is the machine type, and `details` is its price
     AWAIT_MACHINE = "await-machine"
     START_MACHINE = "start-machine"
     PUT_KEY = "put-key"
-    SECURITY_GROUP = "security-group", "*addresses"  # the address ranges that may connect over SSH
+    SECURITY_GROUP = "security-group", Fields.addresses  # the address ranges that may connect over SSH
     JOIN_SECURITY_GROUP = "join-security-group"
-    TAG = "tag", "*names"
+    TAG = "tag", Fields.names
     INVENTORY = "inventory"
     PIN = "pin"
-    REMOVE = "remove", "name"  # name is a provider resource or the cluster's folder
+    REMOVE = "remove", Fields.name  # name is a provider resource or the cluster's folder
     # 02: packages and the second disk
     UPDATE = "update"
-    INSTALL = "install", "*names"
-    WIPE_DISK = "wipe-disk", "device *layers"
+    INSTALL = "install", Fields.names
+    WIPE_DISK = "wipe-disk", Fields.device, Fields.layers
     # Only the device is given if the node's kernel is not known yet.
-    LAY_OUT = "lay-out", "device layout? *layers"
-    MOUNT = "mount", "device path"
-    REMOUNT = "remount", "device options"
-    FSTAB = "fstab", "device options"
-    GUARD = "guard", "device"
+    LAY_OUT = "lay-out", Fields.device, Fields.layout.optional(), Fields.layers
+    MOUNT = "mount", Fields.device, Fields.path
+    REMOUNT = "remount", Fields.device, Fields.options
+    FSTAB = "fstab", Fields.device, Fields.options
+    GUARD = "guard", Fields.device
     # 03: firewalls, engines, the swarm, images
-    WALL = "wall", "*rules"  # "PORT/PROTOCOL for SOURCES"
-    REMOVE_WALL = "remove-wall", "table *paths"
-    OPEN_PORTS = "open-ports", "*rules"  # ports to open in the host's own firewall
-    CLOSE_PORTS = "close-ports", "*rules"  # ports to close in the host's own firewall
-    ISSUE = "issue", "name"  # a certificate that is kept on this computer
-    INSTALL_ENGINE = "install-engine", "source?"  # "system" or "docker"
-    CERTIFICATE = "certificate", "*names"  # the certificate's subject alternative names
-    REPLACE_AUTHORITY = "replace-authority", "name"  # the CA's purpose
-    RENEW_IN_PLACE = "renew-in-place", "name"  # the certificate's owner
-    SETTINGS = "settings", "path"
+    WALL = "wall", Fields.rules  # "PORT/PROTOCOL for SOURCES"
+    REMOVE_WALL = "remove-wall", Fields.table, Fields.paths
+    OPEN_PORTS = "open-ports", Fields.rules  # ports to open in the host's own firewall
+    CLOSE_PORTS = "close-ports", Fields.rules  # ports to close in the host's own firewall
+    ISSUE = "issue", Fields.name  # a certificate that is kept on this computer
+    INSTALL_ENGINE = "install-engine", Fields.source.optional()  # "system" or "docker"
+    CERTIFICATE = "certificate", Fields.names  # the certificate's subject alternative names
+    REPLACE_AUTHORITY = "replace-authority", Fields.name  # the CA's purpose
+    RENEW_IN_PLACE = "renew-in-place", Fields.name  # the certificate's owner
+    SETTINGS = "settings", Fields.path
     # In records of early versions, `addresses` does not include the address type.
-    LISTEN = "listen", "*addresses port"
+    LISTEN = "listen", Fields.addresses, Fields.port
     ENABLE = "enable"
     START = "start"
     RESTART = "restart"
     INIT_SWARM = "init-swarm"
-    JOIN_SWARM = "join-swarm", "role"
+    JOIN_SWARM = "join-swarm", Fields.role
     PROMOTE = "promote"
-    AUTOLOCK = "autolock", "state"  # "on" or "off"
-    HEARTBEAT = "heartbeat", "seconds"
-    SWARM_CERTIFICATE_DAYS = "swarm-certificate-days", "days"
+    AUTOLOCK = "autolock", Fields.state  # "on" or "off"
+    HEARTBEAT = "heartbeat", Fields.seconds
+    SWARM_CERTIFICATE_DAYS = "swarm-certificate-days", Fields.days
     UNLOCK = "unlock"
     RECORD_SWARM = "record-swarm"
-    LABEL = "label", "label"  # KEY=VALUE
+    LABEL = "label", Fields.label  # KEY=VALUE
     AWAIT_NODE = "await-node"
-    LEAVE_OUT = "leave-out", "node_id"
-    TAKE_BACK = "take-back", "node_id"
-    FORGET = "forget", "node_id role"
-    IMAGES = "images", "*names"  # tags, or a description of the image
+    LEAVE_OUT = "leave-out", Fields.node_id
+    TAKE_BACK = "take-back", Fields.node_id
+    FORGET = "forget", Fields.node_id, Fields.role
+    IMAGES = "images", Fields.names  # tags, or a description of the image
     # 04: Consul
-    SECRET = "secret", "name"  # the secret's name without its content hash
-    REMOVE_SECRETS = "remove-secrets", "*names"  # the secrets' names, including their content hashes
-    PUT_FILES = "put-files", "*paths"
-    RESTART_AGENT = "restart-agent", "service"
-    AWAIT_AGENT = "await-agent", "service"
-    DEPLOY = "deploy", "service"
-    TOKEN = "token", "name"
-    REMOVE_TOKEN = "remove-token", "name"
+    SECRET = "secret", Fields.name  # the secret's name without its content hash
+    REMOVE_SECRETS = "remove-secrets", Fields.names  # the secrets' names, including their content hashes
+    PUT_FILES = "put-files", Fields.paths
+    RESTART_AGENT = "restart-agent", Fields.service
+    AWAIT_AGENT = "await-agent", Fields.service
+    DEPLOY = "deploy", Fields.service
+    TOKEN = "token", Fields.name
+    REMOVE_TOKEN = "remove-token", Fields.name
     GOSSIP_KEY = "gossip-key"
     # 06: the overlay network
-    CREATE_NETWORK = "create-network", "name subnet mtu options?"  # the only option is "encrypted"
+    # The only option is "encrypted".
+    CREATE_NETWORK = "create-network", Fields.name, Fields.subnet, Fields.mtu, Fields.options.optional()
     # 07: Galera
-    CONFIG = "config", "name"
-    MAKE_FOLDER = "make-folder", "path"
-    SET_ASIDE = "set-aside", "path"
-    WITHDRAW_MARK = "withdraw-mark", "path"
+    CONFIG = "config", Fields.name
+    MAKE_FOLDER = "make-folder", Fields.path
+    SET_ASIDE = "set-aside", Fields.path
+    WITHDRAW_MARK = "withdraw-mark", Fields.path
     # This action occurs only in records of release 0.1.0. Its state is "yes" or "no".
-    ALONE = "alone", "*paths state"
-    LIST_MEMBERS = "list-members", "path *names"
+    ALONE = "alone", Fields.paths, Fields.state
+    LIST_MEMBERS = "list-members", Fields.path, Fields.names
     BOOTSTRAP = "bootstrap"
     AWAIT_FIRST = "await-first"
-    REUNITE = "reunite", "seconds"
+    REUNITE = "reunite", Fields.seconds
     JOIN_CLUSTER = "join-cluster"
     AWAIT_MEMBER = "await-member"
     UPDATE_MEMBER = "update-member"
-    LOGIN = "login", "user method"
-    REMOVE_LOGIN = "remove-login", "user"
-    CREATE_DATABASE = "create-database", "database"
-    MARK_LOGIN = "mark-login", "user"
-    GRANT = "grant", "user database *privileges"
-    REVOKE = "revoke", "user database *privileges"
+    LOGIN = "login", Fields.user, Fields.method
+    REMOVE_LOGIN = "remove-login", Fields.user
+    CREATE_DATABASE = "create-database", Fields.database
+    MARK_LOGIN = "mark-login", Fields.user
+    GRANT = "grant", Fields.user, Fields.database, Fields.privileges
+    REVOKE = "revoke", Fields.user, Fields.database, Fields.privileges
     # `privileges` lists the kinds of undeclared privilege that the user holds.
-    RESET_GRANTS = "reset-grants", "user *privileges"
-    LOCK_LOGIN = "lock-login", "user"
-    DROP_USER = "drop-user", "user"
-    CONVERT_TABLE = "convert-table", "table"  # DATABASE.TABLE
+    RESET_GRANTS = "reset-grants", Fields.user, Fields.privileges
+    LOCK_LOGIN = "lock-login", Fields.user
+    DROP_USER = "drop-user", Fields.user
+    CONVERT_TABLE = "convert-table", Fields.table  # DATABASE.TABLE
     # 11: scheduled backups
     AWAIT_BACKUPS = "await-backups"
     # 12: restore a copy
-    RESTORE_COPY = "restore-copy", "name database source"  # the source is a snapshot and a point in time
+    # The source is a snapshot and a point in time.
+    RESTORE_COPY = "restore-copy", Fields.name, Fields.database, Fields.source
     # 20: the endpoint
-    ELECT = "elect", "name"  # name is the member that becomes the first writer
-    AWAIT_ENDPOINT = "await-endpoint", "service"
+    ELECT = "elect", Fields.name  # name is the member that becomes the first writer
+    AWAIT_ENDPOINT = "await-endpoint", Fields.service
     # 21: scale
     DEMOTE = "demote"
-    REMOVE_MEMBER = "remove-member", "service"
-    LEAVE_CONSUL = "leave-consul", "role"
+    REMOVE_MEMBER = "remove-member", Fields.service
+    LEAVE_CONSUL = "leave-consul", Fields.role
     UNLIST = "unlist"
     # 22: rolling change
     RESTART_MEMBER = "restart-member"
@@ -167,42 +173,42 @@ class Action(str, Enum):
     AWAIT_WATCH = "await-watch"
     # 25: recovery
     # The state is "living" or "stopped". `transactions` is the number of lost transactions, or "UNKNOWN".
-    RECOVER = "recover", "position state transactions?"
-    REJOIN = "rejoin", "transactions"  # the number of missing transactions, or "all"
+    RECOVER = "recover", Fields.position, Fields.state, Fields.transactions.optional()
+    REJOIN = "rejoin", Fields.transactions  # the number of missing transactions, or "all"
     # 26: backup
-    MAKE_REPOSITORY = "make-repository", "repository"
-    BACKUP = "backup", "repository"
-    FORGET_BACKUPS = "forget-backups", "options"  # the retention policy
-    EXPIRE_BACKUPS = "expire-backups", "segments *names"
-    REMOVE_BROKEN = "remove-broken", "*names"  # incomplete snapshots
-    REMOVE_MERGED = "remove-merged", "segments"  # the segments that a merged segment has superseded
+    MAKE_REPOSITORY = "make-repository", Fields.repository
+    BACKUP = "backup", Fields.repository
+    FORGET_BACKUPS = "forget-backups", Fields.options  # the retention policy
+    EXPIRE_BACKUPS = "expire-backups", Fields.segments, Fields.names
+    REMOVE_BROKEN = "remove-broken", Fields.names  # incomplete snapshots
+    REMOVE_MERGED = "remove-merged", Fields.segments  # the segments that a merged segment has superseded
     # 27: restore
-    FETCH = "fetch", "snapshot source position"
-    REPLAY = "replay", "position segments *details"
-    REPLACE_DATA = "replace-data", "path name *databases"  # the old data is kept under this name
-    PUT_IN_PLACE = "put-in-place", "snapshot"
-    FOUND_RESTORED = "found-restored", "snapshot"
+    FETCH = "fetch", Fields.snapshot, Fields.source, Fields.position
+    REPLAY = "replay", Fields.position, Fields.segments, Fields.details
+    REPLACE_DATA = "replace-data", Fields.path, Fields.name, Fields.databases  # the old data is kept under this name
+    PUT_IN_PLACE = "put-in-place", Fields.snapshot
+    FOUND_RESTORED = "found-restored", Fields.snapshot
     # 28: standby
-    SOURCE_LOGIN = "source-login", "source user method"
-    FOLLOW = "follow", "source source_hosts"
-    FENCE_SOURCE = "fence-source", "source"
-    TAKE_OVER = "take-over", "source method"  # method is "switch" or "lost"
+    SOURCE_LOGIN = "source-login", Fields.source, Fields.user, Fields.method
+    FOLLOW = "follow", Fields.source, Fields.source_hosts
+    FENCE_SOURCE = "fence-source", Fields.source
+    TAKE_OVER = "take-over", Fields.source, Fields.method  # method is "switch" or "lost"
     # 29: rotation
-    ROTATE = "rotate", "name"
-    END_OVERLAP = "end-overlap", "name"
+    ROTATE = "rotate", Fields.name
+    END_OVERLAP = "end-overlap", Fields.name
     # 90: destroy
-    REMOVE_SERVICES = "remove-services", "*names"
+    REMOVE_SERVICES = "remove-services", Fields.names
     LEAVE_SWARM = "leave-swarm"
-    REMOVE_CONTAINERS = "remove-containers", "*names"  # the containers' names without their task IDs
-    REMOVE_VOLUMES = "remove-volumes", "*names"
-    REMOVE_DATA = "remove-data", "path"
-    REMOVE_IMAGES = "remove-images", "*names"
+    REMOVE_CONTAINERS = "remove-containers", Fields.names  # the containers' names without their task IDs
+    REMOVE_VOLUMES = "remove-volumes", Fields.names
+    REMOVE_DATA = "remove-data", Fields.path
+    REMOVE_IMAGES = "remove-images", Fields.names
     # The state is an OriginalEngineState, and the paths are the folders to empty.
-    SET_BACK_ENGINE = "set-back-engine", "state *paths"
-    REMOVE_FILES = "remove-files", "*paths"
-    REMOVE_PACKAGES = "remove-packages", "*names"  # packages and repository files
+    SET_BACK_ENGINE = "set-back-engine", Fields.state, Fields.paths
+    REMOVE_FILES = "remove-files", Fields.paths
+    REMOVE_PACKAGES = "remove-packages", Fields.names  # packages and repository files
     # After the layers, `things` lists the user's own Docker objects that are stored on the disk.
-    UNDO_LAYOUT = "undo-layout", "device *layers"
+    UNDO_LAYOUT = "undo-layout", Fields.device, Fields.layers
 
     def __str__(self) -> str:
         return self._value_
@@ -226,41 +232,8 @@ WAITS = frozenset(
 )
 
 
-class _Field(Generic[_T]):
-    """A descriptor for one field of a change.
-
-    It returns the values in ``Change.things`` that the action declares under the field's name.
-    """
-
-    def __init__(self, convert: Callable[[Any], _T]) -> None:
-        self._convert = convert
-
-    def __set_name__(self, owner: type, name: str) -> None:
-        self._name = name
-
-    def __get__(self, change: Change | None, owner: type) -> _T:
-        if change is None:
-            return self  # type: ignore[return-value]
-        values = _values_by_field(change)
-        if self._name not in values:
-            raise AttributeError(f"this {change.action} change has no {self._name}: {change.things}")
-        return self._convert(values[self._name])
-
-
-def _values_by_field(change: Change) -> dict[str, str | list[str]]:
-    values: dict[str, str | list[str]] = {}
-    fields, rest = list(change.action.fields), list(change.things)
-    while fields:
-        name = fields.pop(0)
-        if name.startswith("*"):
-            values[name[1:]] = [rest.pop(0) for _ in range(len(rest) - len(fields))]
-        elif rest or name.endswith("?"):
-            values[name.rstrip("?")] = rest.pop(0) if rest else ""
-    return values
-
-
 @dataclass(frozen=True)
-class Change:
+class Change(Fields):
     """One planned change.
 
     A step applies a change using only its ``things`` and the desired state, so it does exactly what was approved.
@@ -285,46 +258,18 @@ class Change:
     word: Word | None = None
     because: str = field(default="", compare=False)
 
-    mtu = _Field(int)
-    port = _Field(int)
-    seconds = _Field(int)
-    segments = _Field(int)
-    database = _Field(str)
-    device = _Field(str)
-    label = _Field(str)
-    layout = _Field(str)
-    method = _Field(str)
-    name = _Field(str)
-    node_id = _Field(str)
-    options = _Field(str)
-    path = _Field(str)
-    position = _Field(str)
-    repository = _Field(str)
-    role = _Field(str)
-    service = _Field(str)
-    snapshot = _Field(str)
-    source = _Field(str)
-    source_hosts = _Field(str)
-    state = _Field(str)
-    subnet = _Field(str)
-    table = _Field(str)
-    transactions = _Field(str)
-    user = _Field(str)
-    addresses = _Field(tuple[str, ...])
-    databases = _Field(tuple[str, ...])
-    details = _Field(tuple[str, ...])
-    layers = _Field(tuple[str, ...])
-    names = _Field(tuple[str, ...])
-    paths = _Field(tuple[str, ...])
-    privileges = _Field(tuple[str, ...])
-    rules = _Field(tuple[str, ...])
-
     def __post_init__(self) -> None:
         if not isinstance(self.action, Action):
             raise TypeError(f"not an Action: {self.action!r}; in your own steps, use Change.custom(host, description)")
         if isinstance(self.things, str) or not all(isinstance(thing, str) for thing in self.things):
             raise TypeError(f"things must be a tuple of strings: {self.things!r}")
         object.__setattr__(self, "things", tuple(self.things))
+
+    def _stored_value(self, name: str) -> str | list[str]:
+        values = values_by_field(self.action._fields, self.things)
+        if name not in values:
+            raise AttributeError(f"this {self.action} change has no {name}: {self.things}")
+        return values[name]
 
     @classmethod
     def custom(cls, host: str, description: str, *, destructive: bool = False) -> Change:
@@ -355,17 +300,20 @@ def typed(word: Word, changes: Iterable[Change]) -> str:
         >>> typed(Word.LOSE, [Change("sw2", Action.RECOVER, ("a:7", "stopped", "17"), Word.LOSE)])
         'LOSE 17'
     """
+    if word is not Word.LOSE:
+        return str(word.value)
     # The amount lost is the last item of `things`. It is not read by field name, because a user's step may require LOSE
     # for an action that has no such field.
-    return " ".join([word.value, *(change.things[-1] for change in changes if word is Word.LOSE)])
+    amounts = [change.things[-1] for change in changes]
+    return " ".join([word.value, *amounts])
 
 
 def by_host(changes: Iterable[Change]) -> dict[str, list[Change]]:
     """Group changes by host, preserving their order."""
-    found: dict[str, list[Change]] = {}
+    groups: dict[str, list[Change]] = {}
     for change in changes:
-        found.setdefault(change.host, []).append(change)
-    return found
+        groups.setdefault(change.host, []).append(change)
+    return groups
 
 
 class Todo:
