@@ -13,18 +13,60 @@ from pydantic import BaseModel, ConfigDict, Field
 
 from swarmbook.model.registry import PHASES
 from swarmbook.params.guarded import PhaseView
-
-# isort: off
 from swarmbook.params.kinds import (
-    Address, AddressEntry, CloudDomain, Confirmation, ConsulVersion, DatabaseLogin, DatabaseName, DatabaseOrTable,
-    DeclaredUser, DiskDevice, Domain, Email, Grant, HookTarget, HostEntry, HostFolder, HostLogin, Image, LocalPath,
-    MachineImage, MachineType, MariadbSeries, Name, Network, OptionalDatabaseName, OptionalName, OptionalSubnetId,
-    OptionalUserName, OsReferenceCode, Package, Port, Repository, RestoreTarget, RetentionPolicy, RotationItem,
-    SecretReference, SecurityGroup, ServiceUrl, Setting, Size, SmtpServer, SnapshotId, SoftLayerEndpoint, Sql,
-    SshKeyLabel, StoreAddress, SubnetId, SuppliedSecret, SystemUser, Table, UrlOrSecret, UserName,
-)  # fmt: skip
-# isort: on
-
+    Address,
+    AddressEntry,
+    CloudDomain,
+    Confirmation,
+    ConsulVersion,
+    DatabaseLogin,
+    DatabaseName,
+    DatabaseOrTable,
+    DeclaredUser,
+    DiskDevice,
+    Domain,
+    Email,
+    Grant,
+    HookTarget,
+    HostEntry,
+    HostFolder,
+    HostLogin,
+    Image,
+    LocalPath,
+    MachineImage,
+    MachineType,
+    MariadbSeries,
+    Name,
+    Network,
+    OptionalDatabaseName,
+    OptionalName,
+    OptionalSubnetId,
+    OptionalUserName,
+    OsReferenceCode,
+    Package,
+    Port,
+    Repository,
+    RestoreTarget,
+    RetentionPolicy,
+    RotationItem,
+    SecretReference,
+    SecurityGroup,
+    ServiceUrl,
+    Setting,
+    Size,
+    SmtpServer,
+    SnapshotId,
+    SoftLayerEndpoint,
+    Sql,
+    SshKeyLabel,
+    StoreAddress,
+    SubnetId,
+    SuppliedSecret,
+    SystemUser,
+    Table,
+    UrlOrSecret,
+    UserName,
+)
 
 _ALL_PHASES = tuple(PHASES)
 
@@ -100,14 +142,21 @@ class Params(BaseModel):
         "", "00 01", "SSH agent for your own hosts: SSH_AUTH_SOCK or a socket path; empty: no agent"
     )
     # The parameters of the cloud providers.
-    # fmt: off
-    sl_endpoint: SoftLayerEndpoint = _param("", "00 01 21 22 23 91", "URL of the SoftLayer API, or the word rehearsal to use a local simulator; empty: the URL in ~/.softlayer, or the public API")
+    sl_endpoint: SoftLayerEndpoint = _param(
+        "",
+        "00 01 21 22 23 91",
+        "URL of the SoftLayer API, or the word rehearsal to use a local simulator; empty: the URL in ~/.softlayer, or the public API",
+    )
     sl_domain: CloudDomain = _param("", "01 21 22 23 91", "domain of the instances, such as example.com")
     sl_region: Name = _param("dal10", "01", "datacenter for new instances")
     sl_cpu: int = _param(2, "01", "number of cores per instance", ge=1, le=64)
     sl_memory: int = _param(4096, "01", "memory per instance, in MB", ge=1024, le=262144)
     sl_billing: Literal["hourly", "monthly"] = _param("hourly", "01", "billing period: hourly or monthly")
-    sl_os: OsReferenceCode = _param("UBUNTU_22_64", "01", "SoftLayer's reference code for the operating system, which must be available to your account")
+    sl_os: OsReferenceCode = _param(
+        "UBUNTU_22_64",
+        "01",
+        "SoftLayer's reference code for the operating system, which must be available to your account",
+    )
     sl_os_disk: int = _param(25, "01", "size of the system disk, in GB", ge=25, le=2000)
     sl_docker_disk: int = _param(100, "01", "size of the second disk, which Docker uses, in GB", ge=10, le=2000)
     sl_local_disk: bool = _param(True, "01", "use local disks (true) or SAN disks (false)")
@@ -115,24 +164,51 @@ class Params(BaseModel):
     sl_public_vlan: int = _param(0, "01", "ID of the public VLAN (not its VLAN number); 0: SoftLayer chooses", ge=0)
     sl_private_vlan: int = _param(0, "01", "ID of the private VLAN (not its VLAN number); 0: SoftLayer chooses", ge=0)
     sl_tags: list[Name] = _param([], "01 22", "additional tags for the instances")
-    sl_ssh_interface: Literal["public", "private"] = _param("public", "01 22", "address used for SSH connections to the instances: public or private")
-    sl_ssh_key_label: SshKeyLabel = _param("", "01 21 22 23 91", "label of the SSH key in the account; empty: swarmbook-CLUSTER")
-    sl_wait_timeout: int = _param(1800, "01 21 22 23 91", "timeout for provisioning, tagging or cancelling an instance, in seconds", ge=10, le=14400)
-    ec2_endpoint: ServiceUrl = _param("", "01 21 22 23 91", "URL of an EC2-compatible API; empty: Amazon's endpoint for ec2_region")
+    sl_ssh_interface: Literal["public", "private"] = _param(
+        "public", "01 22", "address used for SSH connections to the instances: public or private"
+    )
+    sl_ssh_key_label: SshKeyLabel = _param(
+        "", "01 21 22 23 91", "label of the SSH key in the account; empty: swarmbook-CLUSTER"
+    )
+    sl_wait_timeout: int = _param(
+        1800,
+        "01 21 22 23 91",
+        "timeout for provisioning, tagging or cancelling an instance, in seconds",
+        ge=10,
+        le=14400,
+    )
+    ec2_endpoint: ServiceUrl = _param(
+        "", "01 21 22 23 91", "URL of an EC2-compatible API; empty: Amazon's endpoint for ec2_region"
+    )
     ec2_region: Name = _param("us-east-1", "01 21 22 23 91", "AWS region of the instances")
-    ec2_image: MachineImage = _param("", "01", "debian-13 for Debian's current image, which the cluster then keeps; or the ID of a Debian or Ubuntu image (AMI) in ec2_region")
+    ec2_image: MachineImage = _param(
+        "",
+        "01",
+        "debian-13 for Debian's current image, which the cluster then keeps; or the ID of a Debian or Ubuntu image (AMI) in ec2_region",
+    )
     ec2_user: SystemUser = _param("admin", "01 22", "SSH user with sudo rights: admin on Debian, ubuntu on Ubuntu")
     ec2_type: MachineType = _param("t3.medium", "01", "instance type; must match the image's CPU architecture")
     ec2_os_disk: int = _param(20, "01", "size of the system disk, in GB", ge=8, le=16384)
     ec2_docker_disk: int = _param(100, "01", "size of the second disk, which Docker uses, in GB", ge=10, le=16384)
     ec2_disk_type: Name = _param("gp3", "01", "EBS volume type of both disks")
     ec2_encrypted: bool = _param(True, "01", "encrypt the volumes of new instances with the account's default EBS key")
-    ec2_subnet: OptionalSubnetId = _param("", "01", "ID of a single subnet for all new instances; empty: use ec2_subnets")
-    ec2_subnets: list[SubnetId] = _param([], "01", "IDs of subnets in one VPC to spread new instances over; empty: the region's default subnets")
-    ec2_security_groups: list[SecurityGroup] = _param([], "01", "IDs of existing security groups for the instances (requires ec2_subnets or ec2_subnet); empty: the VPC's default group")
-    ec2_ssh_from: list[Network] = _param([], "01 91", "address ranges that may use SSH; if set, swarmbook creates a security group for the cluster")
-    ec2_ssh_interface: Literal["public", "private"] = _param("public", "01 22", "address used for SSH connections to the instances: public or private")
-    # fmt: on
+    ec2_subnet: OptionalSubnetId = _param(
+        "", "01", "ID of a single subnet for all new instances; empty: use ec2_subnets"
+    )
+    ec2_subnets: list[SubnetId] = _param(
+        [], "01", "IDs of subnets in one VPC to spread new instances over; empty: the region's default subnets"
+    )
+    ec2_security_groups: list[SecurityGroup] = _param(
+        [],
+        "01",
+        "IDs of existing security groups for the instances (requires ec2_subnets or ec2_subnet); empty: the VPC's default group",
+    )
+    ec2_ssh_from: list[Network] = _param(
+        [], "01 91", "address ranges that may use SSH; if set, swarmbook creates a security group for the cluster"
+    )
+    ec2_ssh_interface: Literal["public", "private"] = _param(
+        "public", "01 22", "address used for SSH connections to the instances: public or private"
+    )
     system_update: bool = _param(False, "02", "upgrade the system's packages before installing anything")
     packages: list[Package] = _param([], "02", "additional packages to install on every node")
     storage_layout: Literal["auto", "lvm-btrfs", "btrfs", "lvm-xfs", "lvm-thin", "existing"] = _param(
@@ -484,10 +560,40 @@ class Params(BaseModel):
     )
     use_keep: bool = _param(False, "09", "keep the sample application's tables after it exits")
     drill_fault: Literal[
-        "switch", "stop", "kill", "kill-reader", "pause", "two", "all", "machine", "power", "staggered", "cut",
-        "deaf", "mute", "flap", "leader", "consul", "consul-leader", "disk", "disk-reader", "hung-disk", "hung-server",
-        "hung-agent", "hung-proxy", "dump", "handover", "read-lock", "definer", "outvoted", "cpu", "joiner", "donor", "schema", "big",
-    ] = _param("kill", "30", "fault to inject into the lab while the sample application runs")  # fmt: skip
+        "switch",
+        "stop",
+        "kill",
+        "kill-reader",
+        "pause",
+        "two",
+        "all",
+        "machine",
+        "power",
+        "staggered",
+        "cut",
+        "deaf",
+        "mute",
+        "flap",
+        "leader",
+        "consul",
+        "consul-leader",
+        "disk",
+        "disk-reader",
+        "hung-disk",
+        "hung-server",
+        "hung-agent",
+        "hung-proxy",
+        "dump",
+        "handover",
+        "read-lock",
+        "definer",
+        "outvoted",
+        "cpu",
+        "joiner",
+        "donor",
+        "schema",
+        "big",
+    ] = _param("kill", "30", "fault to inject into the lab while the sample application runs")
     drill_seed: int = _param(1, "30", "random seed for the fault's start time, target and duration", ge=0)
     with_watch: bool = _param(
         False,
@@ -535,7 +641,7 @@ class Params(BaseModel):
     confirm: Confirmation = _param(
         "",
         "01 02 14 15 21 23 25 27 28 90 91",
-        "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 90), CANCEL (21, 23, 91), LOSE followed by the number of lost transactions (25), RESTORE (27), PROMOTE (28)",
+        "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 14, 15, 90), CANCEL (21, 23, 91), LOSE followed by the number of lost transactions (25), RESTORE (27), PROMOTE (14, 28)",
     )
 
     def managers(self) -> list[str]:
@@ -554,9 +660,14 @@ class Params(BaseModel):
             *self.without,
             *self.mariadb_databases,
             *(entry.partition("=")[0] for entry in self.mariadb_users),
-            *(getattr(self, key) for key in ("cluster", "overlay_network", "mariadb_cluster_name", "mariadb_database", "mariadb_user", "mariadb_admin")),
+            self.cluster,
+            self.overlay_network,
+            self.mariadb_cluster_name,
+            self.mariadb_database,
+            self.mariadb_user,
+            self.mariadb_admin,
             *fields,
-        ]  # fmt: skip
+        ]
 
     def subnets(self) -> dict[str, str]:
         """Return the ranges from which containers get their addresses, by parameter."""
@@ -576,7 +687,8 @@ class Params(BaseModel):
         For a built-in phase, reading a parameter that its notebook does not declare raises ``AttributeError``. Other
         phases can read all parameters. The view is typed as :class:`Params`, but is a proxy.
         """
-        return cast("Params", PhaseView(self, phase, phase_params(phase) if phase in PHASES else Params.model_fields))
+        readable = phase_params(phase) if phase in PHASES else Params.model_fields
+        return cast("Params", PhaseView(self, phase, readable))
 
 
 def phase_params(phase: str) -> list[str]:

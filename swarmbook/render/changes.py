@@ -32,12 +32,14 @@ def describe_layers(layers: Iterable[str], unfinished: bool = False) -> str:
 
 
 def _describe_layout(change: Change) -> str:
-    device, layout, layers = change.device, change.layout, change.layers
-    if not layout:
-        return f"{device} formatted as lvm-btrfs, lvm-xfs or btrfs, depending on kernel support"
-    finished = change.because == "finished"
-    several = f": {describe_layers(layers)}" if finished or len(layers) > 1 else ""
-    return f"{layout} {'completed' if finished else 'created'} on {device}{several}"
+    if not change.layout:
+        return f"{change.device} formatted as lvm-btrfs, lvm-xfs or btrfs, depending on kernel support"
+    layers = describe_layers(change.layers)
+    if change.because == "finished":
+        return f"{change.layout} completed on {change.device}: {layers}"
+    if len(change.layers) > 1:
+        return f"{change.layout} created on {change.device}: {layers}"
+    return f"{change.layout} created on {change.device}"
 
 
 def _describe_files(change: Change) -> str:
@@ -46,11 +48,23 @@ def _describe_files(change: Change) -> str:
 
 
 def _describe_revert(change: Change) -> str:
-    before, emptied = change.state, change.paths
-    state = "stopped, data kept" if before == OriginalEngineState.HELD else before
-    return f"Docker Engine setup reverted (state afterwards: {state})" + (
-        f"; {', '.join(emptied)} emptied" if emptied else ""
-    )
+    state = "stopped, data kept" if change.state == OriginalEngineState.HELD else change.state
+    text = f"Docker Engine setup reverted (state afterwards: {state})"
+    if change.paths:
+        text += f"; {', '.join(change.paths)} emptied"
+    return text
+
+
+def _describe_package_removal(change: Change) -> str:
+    if not change.names:
+        return "the record of installed packages (no packages are removed)" + _reason(change)
+    noun = "package" if len(change.names) == 1 else "packages"
+    return f"{noun} {' '.join(change.names)}" + _reason(change)
+
+
+def _describe_network(change: Change) -> str:
+    text = f"overlay {change.name}, {change.subnet}, MTU {change.mtu}"
+    return f"{text}, encrypted" if change.options else text
 
 
 def _template(template: str) -> Callable[[Change], str]:
@@ -60,20 +74,25 @@ def _template(template: str) -> Callable[[Change], str]:
     change's ``things`` field.
     """
 
-    def value(change: Change, field: str) -> str:
-        found = getattr(change, field) if field else " ".join(change.things)
-        return ", ".join(found) if isinstance(found, tuple) else str(found)
+    def format_field(change: Change, field: str) -> str:
+        value = getattr(change, field) if field else " ".join(change.things)
+        return ", ".join(value) if isinstance(value, tuple) else str(value)
 
-    return lambda change: re.sub(r"\{(\w*)\}", lambda match: value(change, match[1]), template)
+    return lambda change: re.sub(r"\{(\w*)\}", lambda match: format_field(change, match[1]), template)
+
+
+def _reason(change: Change) -> str:
+    return f" ({change.because})" if change.because else ""
 
 
 def _with_reason(template: str) -> Callable[[Change], str]:
-    return lambda change: _template(template)(change) + (f" ({change.because})" if change.because else "")
+    return lambda change: _template(template)(change) + _reason(change)
 
 
 def _describe_listener(change: Change) -> str:
-    where, port = change.addresses, change.port
-    return f"API on the node's {where[0]}, port {port}" if where else f"API on port {port}"
+    if change.addresses:
+        return f"API on the node's {change.addresses[0]}, port {change.port}"
+    return f"API on port {change.port}"
 
 
 def _describe_firewall(change: Change) -> str:
@@ -82,7 +101,7 @@ def _describe_firewall(change: Change) -> str:
         port, _, users = rule.partition(" for ")
         ports.setdefault(users, []).append(port)
     template = "; ".join(f"{' '.join(numbers)} restricted to {users}" for users, numbers in ports.items())
-    return f"firewall: {template}" + (f" ({change.because})" if change.because else "")
+    return f"firewall: {template}" + _reason(change)
 
 
 def _with_price(template: str) -> Callable[[Change], str]:
@@ -92,14 +111,12 @@ def _with_price(template: str) -> Callable[[Change], str]:
 def _describe_recovery(change: Change) -> str:
     lost = change.transactions
     action = "running member made the primary component" if change.state == "living" else "cluster bootstrapped"
-    which = (
-        "any later transactions on other members" if lost in ("", "UNKNOWN") else format_count(int(lost), "transaction")
-    )
-    return (
-        f"{action} at {change.position}"
-        + (f"; lost: {which}" if lost else "")
-        + (f" ({change.because})" if change.because else "")
-    )
+    text = f"{action} at {change.position}"
+    if lost == "UNKNOWN":
+        text += "; lost: any later transactions on other members"
+    elif lost:
+        text += f"; lost: {format_count(int(lost), 'transaction')}"
+    return text + _reason(change)
 
 
 def _describe_rejoin(change: Change) -> str:
@@ -107,11 +124,14 @@ def _describe_rejoin(change: Change) -> str:
         return "rejoins with a full state transfer (SST)"
     if change.transactions == "0":
         return "rejoins; already up to date"
-    return f"rejoins; {format_count(int(change.transactions), 'transaction')} behind (IST if still in the donor's cache, otherwise SST)"
+    missing = format_count(int(change.transactions), "transaction")
+    return f"rejoins; {missing} behind (IST if still in the donor's cache, otherwise SST)"
 
 
 def _describe_replacement(change: Change) -> str:
-    folder, old_data, databases = change.path, change.name, change.databases
+    folder = change.path
+    old_data = change.name
+    databases = change.databases
     held = f" (databases: {', '.join(databases)})" if databases else ""
     return f"member stopped and {folder}/data replaced{held}; the old data is kept in {folder}/{old_data}"
 
@@ -152,11 +172,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.REMOUNT: _template("mounted with {options}"),
     Action.FSTAB: _template("added to fstab with {options}"),
     Action.GUARD: _template("Docker Engine configured to require the mount"),
-    Action.REMOVE_PACKAGES: lambda change: _with_reason(
-        f"{'package' if len(change.names) == 1 else 'packages'} {{}}"
-        if change.names
-        else "the record of installed packages (no packages are removed)"
-    )(change),
+    Action.REMOVE_PACKAGES: _describe_package_removal,
     Action.WALL: _describe_firewall,
     Action.REMOVE_WALL: lambda change: f"the firewall: nftables table {change.table}, {' '.join(change.paths)}",
     Action.OPEN_PORTS: lambda change: f"{format_count(len(change.rules), 'rule')} added to the host's firewall",
@@ -203,9 +219,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.AWAIT_WATCH: _template("wait for Prometheus and the exporters"),
     Action.ROTATE: _template("{} replaced"),
     Action.END_OVERLAP: _template("old {} revoked"),
-    Action.CREATE_NETWORK: lambda change: (
-        f"overlay {change.name}, {change.subnet}, MTU {change.mtu}" + ", encrypted" * bool(change.options)
-    ),
+    Action.CREATE_NETWORK: _describe_network,
     Action.CONFIG: _template("swarm config {}"),
     Action.MAKE_FOLDER: _template("data directory created"),
     Action.WITHDRAW_MARK: _template("stale bootstrap marker removed"),
@@ -314,33 +328,41 @@ def plan_table(plan: Plan) -> Table:
 
 def cost_table(plan: Plan) -> Table:
     """Render the machines' hourly or monthly costs as a table."""
-    monthly = any(c.monthly for c in plan.costs)
-    paid = [(c, c.monthly if monthly else c.hourly) for c in plan.costs]
-    digits = 2 if monthly else 3
+    monthly = any(cost.monthly for cost in plan.costs)
 
-    def total(costs: Sequence[tuple[Cost, float]]) -> str:
-        return f"{sum(cost for _, cost in costs):.{digits}f}" if all(c.priced for c, _ in costs) else "not known"
+    def total(costs: Sequence[Cost]) -> str:
+        if not all(cost.priced for cost in costs):
+            return "not known"
+        if monthly:
+            return f"{sum(cost.monthly for cost in costs):.2f}"
+        return f"{sum(cost.hourly for cost in costs):.3f}"
 
-    rows = [[c.name, c.what, "new" if c.new else "existing", total([(c, cost)])] for c, cost in paid]
-    new_machines = [(c, cost) for c, cost in paid if c.new]
+    rows = [[cost.name, cost.what, "new" if cost.new else "existing", total([cost])] for cost in plan.costs]
+    new_costs = [cost for cost in plan.costs if cost.new]
     totals = [
-        ["new", format_count(len(new_machines), "machine"), "", total(new_machines)],
-        ["total", format_count(len(paid), "machine"), "", total(paid)],
+        ["new", format_count(len(new_costs), "machine"), "", total(new_costs)],
+        ["total", format_count(len(plan.costs), "machine"), "", total(plan.costs)],
     ]
     return Table(["node", "machine", "status", "per month" if monthly else "per hour"], [*rows, *totals])
 
 
 def summary(plan: Plan) -> str:
     """Sum up a plan in one line."""
-    count = len(plan.changes)
-    hosts = {change.host for _, change in plan.changes} - {"cluster", "here"}
-    unknown = sum(bool(step.unknown) for step in plan.steps)
-    where = f" on {format_count(len(hosts), 'host')}" if hosts else ""  # cluster-wide changes have no host
-    words = f"{format_count(count, 'change')}{where}" if count else "nothing to change"
-    if cells := sum(len(review.unknown_cells) for review in plan.reviews.values()):
-        words = (f"{words}, " if count else "") + f"{format_count(cells, 'cell')} with unknown effects"
-        unknown = sum(bool(step.unknown) for step in plan.steps if step.phase not in plan.reviews)
-    return words + (f", {format_count(unknown, 'step')} not known yet" if unknown else "")
+    parts = []
+    if plan.changes:
+        hosts = {change.host for _, change in plan.changes} - {"cluster", "here"}
+        where = f" on {format_count(len(hosts), 'host')}" if hosts else ""  # cluster-wide changes have no host
+        parts.append(format_count(len(plan.changes), "change") + where)
+    unknown_steps = [step for step in plan.steps if step.unknown]
+    unknown_cells = sum(len(review.unknown_cells) for review in plan.reviews.values())
+    if unknown_cells:
+        parts.append(f"{format_count(unknown_cells, 'cell')} with unknown effects")
+        unknown_steps = [step for step in unknown_steps if step.phase not in plan.reviews]
+    if not parts:
+        parts.append("nothing to change")
+    if unknown_steps:
+        parts.append(f"{format_count(len(unknown_steps), 'step')} not known yet")
+    return ", ".join(parts)
 
 
 def plan_text(plan: Plan, width: int = 0) -> str:
@@ -363,8 +385,8 @@ def refuse_plan_mismatch(plan: Plan, phase: str, step: str, mismatch: Mismatch) 
         return
     planned = plan.step(phase, step)
     lines: Sequence[str] = [
-        *(f"not planned: {c.host}: {sentence(c)}" for c in mismatch.extra),
-        *(f"planned, and no longer needed: {c.host}: {sentence(c)}" for c in mismatch.missing),
+        *(f"not planned: {change.host}: {sentence(change)}" for change in mismatch.extra),
+        *(f"planned, and no longer needed: {change.host}: {sentence(change)}" for change in mismatch.missing),
     ]
     unknown = planned.unknown if planned else ""
     raise PlanMismatch(
