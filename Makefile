@@ -101,7 +101,7 @@ pythons: ## run the unit tests on every supported Python version that is install
 
 .PHONY: fire
 fire: $(DEV) ## kill runs at 112 points and check each record; writes fire-results/
-	@SWARMBOOK_FIRE=all $(PYTEST) tests/live/test_fire.py
+	@SWARMBOOK_FIRE=all $(PYTEST) tests/live/test_killed_runs.py
 
 .PHONY: simulate
 simulate: $(DEV) ## check the safety rules in 100,000 simulated fault schedules each for 3 and 5 members (SCHEDULES=N)

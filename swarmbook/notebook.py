@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from swarmbook.base.errors import UsageError
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.files import read_when_saved
 from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import register_references
-from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.model.notebooks import RUN_VARIABLE, UserNotebook, reference
@@ -30,9 +30,9 @@ from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
 from swarmbook.params.names import adapt_examples
-from swarmbook.params.own import notebook_values, read_user_notebook, stored_values
 from swarmbook.params.reading import runbook_params
 from swarmbook.params.standalone import is_standalone, runs_folder_name
+from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.active_params import active_params
 

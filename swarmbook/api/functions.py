@@ -18,8 +18,8 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
-from swarmbook.params.own import read_user_notebook
 from swarmbook.params.standalone import declared_cluster
+from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.params.without import without_nodes
 from swarmbook.state.cluster import Cluster
 

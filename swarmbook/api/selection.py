@@ -17,8 +17,8 @@ from swarmbook.model.registry import Kind, phase_numbers
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, differing, params_from_record
 from swarmbook.params.overrides import OVERRIDE_OPTION
-from swarmbook.params.own import read_user_notebook
 from swarmbook.params.standalone import describes_cluster
+from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:

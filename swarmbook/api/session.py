@@ -34,8 +34,8 @@ from swarmbook.model.registry import Kind, phase_of
 from swarmbook.model.rundir import RunFolder, approvers_file, home
 from swarmbook.params import Params
 from swarmbook.params.accounts import parse_user, password_name
-from swarmbook.params.own import notebook_values, read_user_notebook, stored_values, uses_parameter
 from swarmbook.params.standalone import host_names, is_standalone
+from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values, uses_parameter
 from swarmbook.render.changes import summary
 from swarmbook.state.billing import billing_notice, forget_orders
 from swarmbook.state.cluster import Cluster

@@ -132,7 +132,7 @@ approved-another-plan:
   means: Usually the parameters or the cluster changed after the plan was approved.
   fix: |
     Repeat your `swarmbook plan` command, review the plan, and pass its checksum to `--approve`.
-  test: tests/live/test_hardship.py::test_a_rebuild_follows_an_approved_plan
+  test: tests/live/test_build_failures.py::test_a_rebuild_follows_an_approved_plan
 
 approval-missing:
   title: The run was not approved by a second person
@@ -290,7 +290,7 @@ lab-of-another-folder:
   means: Two project directories on this computer use the same cluster name.
   fix: |
     Change `cluster` in the parameter file, or remove the other lab by running `swarmbook cancel OTHER_PARAMS` in its project directory.
-  test: tests/live/test_hardship.py::test_a_lab_owned_by_another_project_folder_is_refused
+  test: tests/live/test_build_failures.py::test_a_lab_owned_by_another_project_folder_is_refused
 
 host-unreachable:
   title: A node is unreachable over SSH
@@ -298,7 +298,7 @@ host-unreachable:
   means: The machine is off or still booting, or a firewall blocks the connection.
   fix: |
     Check all nodes with `swarmbook status PARAMS`. To start stopped lab or cloud machines, run `swarmbook run PARAMS --only 01`.
-  test: tests/live/test_hardship.py::test_a_stopped_machine_is_reported_and_started_again
+  test: tests/live/test_build_failures.py::test_a_stopped_machine_is_reported_and_started_again
 
 host-off:
   title: One of your hosts has stopped responding
@@ -314,7 +314,7 @@ host-key-changed:
   means: Either the machine was reinstalled, or a different machine now has its address. Nothing was sent to it.
   fix: |
     Find out why the key changed. If you reinstalled the machine, remove the old key with the `ssh-keygen -R` command shown in the error. Then run `swarmbook run PARAMS --only 01`.
-  test: tests/live/test_hardship.py::test_a_changed_host_key_is_refused_and_pinned_again_by_phase_01
+  test: tests/live/test_build_failures.py::test_a_changed_host_key_is_refused_and_pinned_again_by_phase_01
 
 login-refused:
   title: A node rejects the SSH key
@@ -329,7 +329,7 @@ login-refused:
     - a `from=` restriction on the key
     - a home directory that other users can write to
     - a locked account (`passwd -S USER`) or an expired account (`chage -l USER`)
-  test: tests/live/test_hardship.py::test_a_replaced_ssh_key_is_refused_and_installed_by_phase_01
+  test: tests/live/test_build_failures.py::test_a_replaced_ssh_key_is_refused_and_installed_by_phase_01
 
 ssh-agent-lacks-key:
   title: The SSH agent is unavailable or does not have the key
@@ -377,7 +377,7 @@ key-gone:
   means: The private key file was moved or deleted.
   fix: |
     Restore the key file from a copy, or from a recovery kit (`swarmbook export-kit`). As a last resort, delete the cluster and all its data with `swarmbook cancel PARAMS`, and build a new cluster.
-  test: tests/live/test_hardship.py::test_a_missing_ssh_key_is_reported
+  test: tests/live/test_build_failures.py::test_a_missing_ssh_key_is_reported
 
 sudo-asks:
   title: The SSH user does not have passwordless sudo
@@ -410,7 +410,7 @@ inventory-not-read:
   means: "`cluster.json` was edited, truncated, or written by a newer version of swarmbook. Without it, swarmbook cannot identify the cluster's machines."
   fix: |
     Restore the file from a copy, or use the version of swarmbook that wrote it. The cluster's machines are unaffected. In a lab, you can list them with `docker ps --filter name=swarmbook-NAME`.
-  test: tests/live/test_hardship.py::test_an_unreadable_inventory_is_refused_and_left_unchanged
+  test: tests/live/test_build_failures.py::test_an_unreadable_inventory_is_refused_and_left_unchanged
 
 provider-says-no:
   title: The cloud provider rejected a request
@@ -492,7 +492,7 @@ disk-not-empty:
   means: The disk has a partition table, file system or volume group that swarmbook did not create. No disk was changed on any node.
   fix: |
     Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk`. To erase the disk and all its data, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
-  test: tests/live/test_hardship.py::test_a_disk_with_foreign_data_is_wiped_only_with_approval
+  test: tests/live/test_build_failures.py::test_a_disk_with_foreign_data_is_wiped_only_with_approval
 
 engine-settings-not-read:
   title: Docker's daemon.json is not valid JSON
@@ -500,7 +500,7 @@ engine-settings-not-read:
   means: swarmbook merges its settings into `/etc/docker/daemon.json`, but leaves an invalid file unchanged.
   fix: |
     Log in with `swarmbook ssh NODE`, and correct or move the file.
-  test: tests/live/test_hardship.py::test_an_invalid_daemon_json_is_refused_and_left_unchanged
+  test: tests/live/test_build_failures.py::test_an_invalid_daemon_json_is_refused_and_left_unchanged
 
 engine-does-not-start:
   title: Docker fails to start on a node
@@ -508,7 +508,7 @@ engine-does-not-start:
   means: Common causes are a setting that this Docker version does not support, a full disk, or a file system that is incompatible with the storage driver.
   fix: |
     swarmbook has restored the previous settings, and restarted Docker if Docker was running before. Read the log with `swarmbook ssh NODE journalctl -u docker -n 50` and fix the cause. Then run `swarmbook run PARAMS --from 03`.
-  test: tests/live/test_hardship.py::test_an_engine_that_fails_to_start_is_reported_with_its_logs
+  test: tests/live/test_build_failures.py::test_an_engine_that_fails_to_start_is_reported_with_its_logs
 
 engine-stopped:
   title: Docker is not running on a node
@@ -516,7 +516,7 @@ engine-stopped:
   means: Docker was stopped or has crashed, so all of the node's services are down. The other nodes continue if they have quorum.
   fix: |
     Run `swarmbook run PARAMS --from 03` to start Docker and wait for the node's services. If Docker stops again, read its log with `swarmbook ssh NODE journalctl -u docker -n 50`.
-  test: tests/live/test_by_hand.py::test_the_break_it_exercise_is_detected_and_repaired
+  test: tests/live/test_notebook_commands.py::test_the_break_it_exercise_is_detected_and_repaired
 
 engine-settings-rule-out:
   title: Docker's settings are incompatible with swarmbook
@@ -533,7 +533,7 @@ images-do-not-fit:
   means: Docker's file system, usually `/var/lib/docker`, is full or nearly full.
   fix: |
     Check the free space with `swarmbook ssh NODE df -h /var/lib/docker`. Free some space, for example with `docker image prune` on the node, or give the node a larger disk.
-  test: tests/live/test_hardship.py::test_a_full_disk_is_reported_for_the_affected_node
+  test: tests/live/test_build_failures.py::test_a_full_disk_is_reported_for_the_affected_node
 
 # -- swarm, Consul, network, members -----------------------------------------------------------------------------------
 
@@ -543,7 +543,7 @@ consul-port-taken:
   means: The usual cause is a DNS server on port 53 or another Consul agent.
   fix: |
     Find the program with `swarmbook ssh NODE ss -lntup` and stop it. For the API port, you can change `consul_https_port` instead. Consul always needs port 53 on the node's private address.
-  test: tests/live/test_hardship.py::test_a_consul_port_in_use_is_reported
+  test: tests/live/test_build_failures.py::test_a_consul_port_in_use_is_reported
 
 subnet-taken:
   title: The overlay subnet is in use
@@ -552,7 +552,7 @@ subnet-taken:
   means: The subnet overlaps a node's own network, or contains a route, gateway, name server or client network. Containers could not reach those addresses.
   fix: |
     Set `overlay_subnet` or `swarm_address_pool` to the free range that the error names. To list a node's routes, run `swarmbook ssh NODE ip route`.
-  test: tests/live/test_hardship.py::test_an_overlay_subnet_that_overlaps_the_node_network_is_refused
+  test: tests/live/test_build_failures.py::test_an_overlay_subnet_that_overlaps_the_node_network_is_refused
 
 lab-port-taken:
   title: A lab machine's published port is in use
@@ -569,7 +569,7 @@ member-port-taken:
   means: Another program on the node is listening on `mariadb_port`, `endpoint_writer_port` or `endpoint_reader_port`. The service was not started.
   fix: |
     Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. Port 0 publishes nothing.
-  test: tests/live/test_hardship.py::test_a_database_port_in_use_is_reported_with_its_owner
+  test: tests/live/test_build_failures.py::test_a_database_port_in_use_is_reported_with_its_owner
 
 founding-failed:
   title: The first member failed to bootstrap
@@ -585,7 +585,7 @@ member-down:
   means: Docker Engine is stopped on the member's node, the node is drained, the member's service was scaled down, or MariaDB exits right after starting. The other members continue if they have quorum.
   fix: |
     Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command does not overwrite the member's data with an empty database.
-  test: tests/live/test_hardship.py::test_a_stopped_member_is_reported_and_started_again
+  test: tests/live/test_build_failures.py::test_a_stopped_member_is_reported_and_started_again
 
 members-differ:
   title: The members have different schemas or rows
@@ -875,4 +875,4 @@ interrupted:
   means: Ctrl-C or a signal aborted the current step.
   fix: |
     Repeat the command to continue from the cluster's current state, or use `swarmbook run --resume RUN_DIRECTORY`.
-  test: tests/live/test_hardship.py::test_an_interrupted_run_records_where_it_stopped
+  test: tests/live/test_build_failures.py::test_an_interrupted_run_records_where_it_stopped

@@ -28,8 +28,8 @@ from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host
-from swarmbook.ssh.listed import StandaloneHost, with_openssh_defaults
 from swarmbook.ssh.routes import RouteSettings
+from swarmbook.ssh.standalone import StandaloneHost, with_openssh_defaults
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:

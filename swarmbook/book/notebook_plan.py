@@ -17,9 +17,9 @@ from swarmbook.book.forecast import PlannedBook
 from swarmbook.model.notebooks import RUN_VARIABLE, Cell, UserNotebook
 from swarmbook.model.plan import PlannedStep, Review
 from swarmbook.params import Params
-from swarmbook.params.own import notebook_values, stored_values
 from swarmbook.params.reading import runbook_params
 from swarmbook.params.standalone import is_standalone
+from swarmbook.params.user_notebooks import notebook_values, stored_values
 from swarmbook.ssh.hosts import ChangeRefused
 from swarmbook.state.cluster import Cluster
 

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
+from swarmbook.base.external_errors import is_external, to_swarmbook_error
 from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import is_external, to_swarmbook_error
 from swarmbook.book.approval import confirm, enforced_plan
 from swarmbook.book.book import Book
 from swarmbook.book.display import display

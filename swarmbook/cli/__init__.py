@@ -15,11 +15,11 @@ from typing import Any
 import click
 
 from swarmbook import __version__
+from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.hints import use_file, use_provider
 from swarmbook.base.process import handle_signals
 from swarmbook.base.terminal import say
-from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model.rundir import home
 from swarmbook.runner.forks import close_unclaimed_server, prestart_server
 

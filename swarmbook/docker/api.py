@@ -17,7 +17,7 @@ from swarmbook.base.calls import CallKind, log_call
 from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
-from swarmbook.base.translate import describe_error, is_external
+from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.docker.credentials import client_config_error, drop_missing_helpers
 from swarmbook.docker.local import local_engine_environment
 from swarmbook.docker.types import Info, JoinTokens, Service, SwarmNode, Task, labels, object_names

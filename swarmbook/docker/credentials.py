@@ -7,8 +7,8 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable
+from swarmbook.base.external_errors import describe_error
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import describe_error
 
 
 def drop_missing_helpers(client: Any) -> None:

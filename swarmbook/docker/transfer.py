@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.base.translate import describe_error
+from swarmbook.base.external_errors import describe_error
 from swarmbook.docker.api import Engine
 
 _CHUNK_BYTES = 1 << 20

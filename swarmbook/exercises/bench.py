@@ -12,8 +12,8 @@ import pymysql
 from swarmbook import Book, sh, wait_for
 from swarmbook.agent.paths import SOCKET
 from swarmbook.base.errors import OutOfOrder, WorldError
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.sanitize import sanitize_text
-from swarmbook.base.translate import translate_errors
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, member_name, running_containers_probe, service_name
 from swarmbook.ssh.commands import Script

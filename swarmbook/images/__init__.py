@@ -33,7 +33,7 @@ _DIGITS = 12
 _SCHEDULER = (
     "agent/client", "agent/commit_index", "agent/paths", "base/activity", "base/calls", "base/codes", "base/errors",
     "base/files", "base/hints", "base/redaction", "base/sanitize", "base/secret_policy", "base/secrets", "base/text",
-    "base/translate", "base/wait", "components/backup/append_only", "components/backup/archiver",
+    "base/external_errors", "base/wait", "components/backup/append_only", "components/backup/archiver",
     "components/backup/binlog", "components/backup/logs", "components/backup/mbstream", "components/backup/restic",
     "components/backup/scheduler", "model/archive", "model/gtids", "model/pitr", "model/snapshots", "ssh/commands",
     "ssh/probe", "components/backup/shards", "components/backup/local_restore", "components/backup/table_checks",

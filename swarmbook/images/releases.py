@@ -9,7 +9,7 @@ import threading
 import requests
 
 from swarmbook.base.activity import doing
-from swarmbook.base.translate import is_external
+from swarmbook.base.external_errors import is_external
 
 RELEASES_URL = "https://releases.hashicorp.com"
 #: The Consul release that new clusters get.

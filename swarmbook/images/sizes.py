@@ -12,8 +12,8 @@ from collections import Counter
 from contextlib import closing
 from typing import IO
 
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import translate_errors
 from swarmbook.docker.api import Engine
 from swarmbook.docker.images import export_files
 

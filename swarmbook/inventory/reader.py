@@ -12,9 +12,9 @@ from typing import Any
 import yaml
 
 from swarmbook.base.errors import UsageError
+from swarmbook.base.external_errors import describe_error
 from swarmbook.base.inputs import BadInput, join_truncated, read_input
 from swarmbook.base.text import format_count, shell_quoted
-from swarmbook.base.translate import describe_error
 from swarmbook.inventory.ansible import read_ini, read_yaml
 from swarmbook.inventory.host import MAX_NODES, HostSelection, InventoryHost, Problem, require_count_within_limit
 from swarmbook.inventory.nodes import mapping_entries, parse_document

@@ -24,7 +24,9 @@ from swarmbook.params.kinds import (
     suggest_node_name,
 )  # fmt: skip
 from swarmbook.params.overrides import OVERRIDE_OPTION, parse_overrides
-from swarmbook.params.own import (
+from swarmbook.params.schema import Params, phase_params
+from swarmbook.params.standalone import declared_cluster, is_provisioned, runs_folder_name, with_host_names
+from swarmbook.params.user_notebooks import (
     NOTEBOOK_KEY_PREFIX,
     ExtendedParams,
     declared_parameter_errors,
@@ -36,8 +38,6 @@ from swarmbook.params.own import (
     storage_key,
     uses_parameter,
 )
-from swarmbook.params.schema import Params, phase_params
-from swarmbook.params.standalone import declared_cluster, is_provisioned, runs_folder_name, with_host_names
 
 _PER_RUN_PARAMETERS = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 

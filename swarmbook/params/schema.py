@@ -12,7 +12,6 @@ from typing import Annotated, Any, Literal, cast
 from pydantic import BaseModel, ConfigDict, Field
 
 from swarmbook.model.registry import PHASES
-from swarmbook.params.guarded import PhaseView
 from swarmbook.params.kinds import (
     Address,
     AddressEntry,
@@ -67,6 +66,7 @@ from swarmbook.params.kinds import (
     UrlOrSecret,
     UserName,
 )
+from swarmbook.params.phase_view import PhaseView
 
 _ALL_PHASES = tuple(PHASES)
 

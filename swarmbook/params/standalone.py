@@ -11,8 +11,8 @@ from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import PHASES
 from swarmbook.model.rundir import home
 from swarmbook.params.kinds import suggest_node_name
-from swarmbook.params.own import RUN_SETTINGS, declared_parameters, is_default, read_user_notebook
 from swarmbook.params.schema import Params
+from swarmbook.params.user_notebooks import RUN_SETTINGS, declared_parameters, is_default, read_user_notebook
 
 
 def is_provisioned(cluster: object) -> bool:

@@ -18,8 +18,8 @@ from swarmbook.model.notebooks import notebook_path
 from swarmbook.model.phases import PHASES, phase_of
 from swarmbook.model.plan import Cost, Plan
 from swarmbook.params import Params
-from swarmbook.params.own import read_user_notebook, stored_values
 from swarmbook.params.standalone import is_standalone
+from swarmbook.params.user_notebooks import read_user_notebook, stored_values
 from swarmbook.providers import provider_for
 from swarmbook.state.cluster import Cluster
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.model.plan import FILE, Plan, read_plan
 from swarmbook.model.registry import PHASES
-from swarmbook.params.own import NOTEBOOK_KEY_PREFIX, is_default
+from swarmbook.params.user_notebooks import NOTEBOOK_KEY_PREFIX, is_default
 from swarmbook.record.approvals import signatures_of
 from swarmbook.record.audit import audit
 from swarmbook.record.runs import list_run_folders

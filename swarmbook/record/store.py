@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import UsageError
+from swarmbook.base.external_errors import describe_error
 from swarmbook.base.text import format_count
-from swarmbook.base.translate import describe_error
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, read_chain
 from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX

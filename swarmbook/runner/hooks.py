@@ -16,9 +16,9 @@ import requests
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WaitTimeout
+from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask, mask_data, resolve
-from swarmbook.base.translate import describe_error, is_external
 from swarmbook.base.wait import wait_for
 from swarmbook.model.results import RunResult, unknown_effects_flag
 from swarmbook.net.http import limit_responses

@@ -14,7 +14,7 @@ from typing import Any
 from nbformat import v4
 
 from swarmbook.base.errors import SwarmbookError
-from swarmbook.base.translate import translate_errors
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.model import states
 from swarmbook.model.ledger import Ledger
 from swarmbook.model.registry import CUSTOM_CELL_ID, step_title

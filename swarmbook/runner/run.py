@@ -19,18 +19,18 @@ import nbformat
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ERROR_MIME, Interrupted, exit_code_for
 from swarmbook.base.extensions import extension
+from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask, mask_data, register_references, watch_cluster_folder
 from swarmbook.base.shadows import shadowing_files
-from swarmbook.base.translate import to_swarmbook_error
 from swarmbook.model import states
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.notebooks import RUN_VARIABLE
 from swarmbook.model.plan import Approval, Plan
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, unknown_effects_flag
 from swarmbook.model.rundir import RunFolder
-from swarmbook.params.own import is_default, notebook_values
 from swarmbook.params.schema import phase_params
+from swarmbook.params.user_notebooks import is_default, notebook_values
 from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.notebooks import (
     PARAMETER_TAGS,

@@ -18,9 +18,9 @@ from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.base.external_errors import describe_error
 from swarmbook.base.inputs import BadInput, read_input
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import describe_error
 
 #: The settings that determine how to reach a host. All others are ignored.
 _SUPPORTED_KEYWORDS = frozenset(

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from swarmbook.base.errors import HostUnreachable, SwarmbookError
-from swarmbook.base.translate import translate_errors
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.model.node import Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, Host

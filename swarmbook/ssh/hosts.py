@@ -19,8 +19,8 @@ from swarmbook.base.activity import doing
 from swarmbook.base.calls import CallKind, timed_call
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError
+from swarmbook.base.external_errors import describe_error, translate_errors
 from swarmbook.base.secrets import mask
-from swarmbook.base.translate import describe_error, translate_errors
 from swarmbook.base.wait import scaled
 from swarmbook.model.node import Endpoint, Identity, Jump, Node
 from swarmbook.model.transcript import Transcript

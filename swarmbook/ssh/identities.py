@@ -15,8 +15,8 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
+from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.text import format_count, shell_quoted
-from swarmbook.base.translate import describe_error, is_external
 from swarmbook.model.node import Identity
 from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 

@@ -13,9 +13,9 @@ from typing import Any
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, UsageError
+from swarmbook.base.external_errors import is_external
 from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import is_external
 from swarmbook.model.node import Endpoint, known_name
 from swarmbook.ssh.login_errors import describe_no_response, forwarding_refused_error
 

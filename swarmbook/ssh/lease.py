@@ -13,7 +13,7 @@ from typing import Any
 
 from swarmbook.base.calls import CallKind, timed_call
 from swarmbook.base.errors import HostUnreachable
-from swarmbook.base.translate import describe_error
+from swarmbook.base.external_errors import describe_error
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.framing import Frame
 from swarmbook.ssh.hosts import Host

@@ -13,8 +13,8 @@ import pymysql
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WorldError
+from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import describe_error, is_external
 from swarmbook.base.wait import wait_for
 
 #: Timeout for the server's greeting, a statement or a COMMIT. The endpoint holds a new client for up to 10 s.

@@ -45,7 +45,7 @@ from swarmbook.providers.softlayer.simulator.service import lab_name
 ROOT = Path(swarmbook.__file__).resolve().parents[1]
 LABEL = "swarmbook.cluster"
 #: The files that are quickest in `make test-live`. They start last, so that it does not end with one worker running alone.
-QUICKEST_FILES = {"test_hardship", "test_ownership"}
+QUICKEST_FILES = {"test_build_failures", "test_ownership"}
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -88,7 +88,7 @@ def output_text(notebook: dict[str, Any]) -> str:
     parts = []
     for cell in notebook["cells"]:
         if "inspect" in cell["metadata"].get("tags", ()):
-            # Skip inspection cells. They show logs and other programs' output, which test_by_hand.py checks.
+            # Skip inspection cells. They show logs and other programs' output, which test_notebook_commands.py checks.
             continue
         for output in cell.get("outputs", []):
             parts += ["".join(output.get("text", ""))] + [

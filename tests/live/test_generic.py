@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from swarmbook.components.firewall.outside import check_ports
+from swarmbook.components.firewall.exposure import check_ports
 from swarmbook.components.firewall.ports import cluster_ports
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params

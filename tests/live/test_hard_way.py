@@ -8,7 +8,7 @@ import pytest
 
 from .conftest import Lab, until
 from .kernel import Session, opened
-from .test_by_hand import NODES, run_script
+from .test_notebook_commands import NODES, run_script
 
 pytestmark = pytest.mark.long
 

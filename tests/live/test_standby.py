@@ -13,8 +13,8 @@ import pytest
 from docker.types import IPAMConfig, IPAMPool
 
 from .conftest import LABEL, Lab, until
-from .test_by_hand import run_inspection_cells
-from .test_watch import alerts_named, wait_until_cleared
+from .test_monitoring import alerts_named, wait_until_cleared
+from .test_notebook_commands import run_inspection_cells
 from .writer import SQL, ask
 
 #: These tests take 18 minutes: there are six machines, and each change must reach the other cluster.

@@ -10,7 +10,7 @@ from swarmbook.model.phases import PHASES
 
 from .conftest import Lab, until
 from .kernel import Session, opened
-from .test_by_hand import NODES, SHELL_BLOCKS, run_script
+from .test_notebook_commands import NODES, SHELL_BLOCKS, run_script
 
 pytestmark = pytest.mark.long
 

@@ -26,9 +26,9 @@ from urllib.parse import quote
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout, WorldError
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import translate_errors
 from swarmbook.base.wait import wait_for
 from swarmbook.model import archive
 from swarmbook.model.archive import Segment, read_segments

@@ -12,9 +12,9 @@ from requests.adapters import BaseAdapter
 
 from swarmbook.base import secrets
 from swarmbook.base.errors import WorldError
+from swarmbook.base.external_errors import describe_error, is_external, translate_errors
 from swarmbook.base.sanitize import sanitize_data
 from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import describe_error, is_external, translate_errors
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint

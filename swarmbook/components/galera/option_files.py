@@ -8,8 +8,8 @@ from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.inputs import BadInput, join_truncated, read_input
-from swarmbook.base.translate import translate_errors
 from swarmbook.params import Params
 from swarmbook.params.server_settings import canonical_name, refused_settings
 from swarmbook.ssh.commands import Script, sh

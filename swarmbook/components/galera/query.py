@@ -13,9 +13,9 @@ import pymysql
 from swarmbook.agent.paths import SOCKET
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.base.text import shell_quoted
-from swarmbook.base.translate import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name

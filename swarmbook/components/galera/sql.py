@@ -11,7 +11,7 @@ import pymysql
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
-from swarmbook.base.translate import describe_error, is_external, translate_errors
+from swarmbook.base.external_errors import describe_error, is_external, translate_errors
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.components.galera.members import (

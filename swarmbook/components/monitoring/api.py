@@ -11,8 +11,8 @@ from typing import Any
 import requests
 
 from swarmbook.base.errors import OutOfOrder, WorldError
+from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.sanitize import sanitize_data
-from swarmbook.base.translate import describe_error, is_external
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import monitoring_service
 from swarmbook.components.galera.sql import container_address_probe

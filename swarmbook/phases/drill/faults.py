@@ -379,11 +379,11 @@ KEEPS_QUORUM = frozenset(
 UNCOVERED_FAULTS: Mapping[str, str] = {
     "Clock jumps": "Lab nodes share the control host's clock.",
     "Certificate expiry": (
-        "`tests/live/test_ended.py` shows that existing connections keep working, but new connections fail with *certificate has expired*. "
+        "`tests/live/test_expired_certificates.py` shows that existing connections keep working, but new connections fail with *certificate has expired*. "
         "`swarmbook run` renews the certificates. `swarmbook verify` and `swarmbook status` warn before they expire."
     ),
     "Loss of unsynced disk writes": (
         "Lab disks are files on the control host, so unsynced writes survive when a node is killed. "
-        "`tests/live/test_forgetting.py` discards those writes, and checks that no acknowledged commit is lost."
+        "`tests/live/test_unsynced_writes.py` discards those writes, and checks that no acknowledged commit is lost."
     ),
 }

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from swarmbook.agent.evs_timeouts import LONG_TIMEOUTS
 from swarmbook.base.errors import SwarmbookError, WaitTimeout
-from swarmbook.base.translate import to_swarmbook_error
+from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.health_gate import wait_until_healthy

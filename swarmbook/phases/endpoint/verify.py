@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from swarmbook.base.errors import OutOfOrder, WaitTimeout, WorldError
-from swarmbook.base.translate import is_external
+from swarmbook.base.external_errors import is_external
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import look

@@ -9,9 +9,9 @@ from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
+from swarmbook.components.firewall.exposure import public_port_checks
 from swarmbook.components.firewall.host_firewall import add_rules, remove_rules, required_rules
 from swarmbook.components.firewall.nftables import FILES, FIREWALL, TABLE, FirewallState, rules_for, rules_hash
-from swarmbook.components.firewall.outside import public_port_checks
 from swarmbook.components.firewall.ports import NODES_AND_CONTAINERS, AllowedSources, Port, cluster_ports
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, CheckTable, equal

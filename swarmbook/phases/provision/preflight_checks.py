@@ -11,7 +11,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.text import format_count, format_size
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.firewall.outside import public_port_checks
+from swarmbook.components.firewall.exposure import public_port_checks
 from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.components.host.distros import family_of, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE, engine_too_old

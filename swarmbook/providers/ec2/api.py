@@ -18,8 +18,8 @@ from urllib.parse import urlsplit
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
+from swarmbook.base.external_errors import is_external
 from swarmbook.base.secrets import mask
-from swarmbook.base.translate import is_external
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.types import CLUSTER_TAG, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet

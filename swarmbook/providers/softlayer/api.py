@@ -18,8 +18,8 @@ from urllib.parse import urlsplit
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
+from swarmbook.base.external_errors import is_external
 from swarmbook.base.secrets import mask, register
-from swarmbook.base.translate import is_external
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, parse_price, parse_text

@@ -17,7 +17,7 @@ from swarmbook import Book, SwarmbookError
 from swarmbook.base.codes import Code
 from swarmbook.exercises import experiments, hard_way
 from swarmbook.params import Params
-from swarmbook.params.own import read_user_notebook
+from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.hosts import ChangeRefused
 from swarmbook.testing.errors import raises

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.firewall import outside
+from swarmbook.components.firewall import exposure
 from swarmbook.components.firewall.nftables import FirewallState, rules_for, rules_hash
 from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.model.node import Endpoint, Jump, Node
@@ -113,7 +113,7 @@ OPEN = [Port("tcp", 2377, "swarm")]
 
 def test_publicly_open_ports_fail_the_check_only_after_the_firewall_is_installed() -> None:
     def row(params: Params, opened: list[Port], *, before: bool = False) -> tuple[bool, Code, str]:
-        check = outside.evaluate_open_ports(params.view("05"), NODES[0], opened, before_wall=before)
+        check = exposure.evaluate_open_ports(params.view("05"), NODES[0], opened, before_wall=before)
         return check.ok, check.code, check.seen
 
     assert row(PARAMS, []) == (True, Code.CHECK_FAILED, "shut")
@@ -133,15 +133,15 @@ def test_publicly_open_ports_fail_the_check_only_after_the_firewall_is_installed
     ],
 )
 def test_ports_that_cannot_be_scanned_are_not_reported_as_closed(node: Node, why: str) -> None:
-    check = outside.evaluate_open_ports(PARAMS.view("05"), node, OPEN, before_wall=False)
+    check = exposure.evaluate_open_ports(PARAMS.view("05"), node, OPEN, before_wall=False)
     assert check.ok and check.wanted == "-" and "2377" not in check.seen and why in check.seen
 
 
 def test_the_scan_distinguishes_open_and_closed_ports() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        assert outside._try_connect("127.0.0.1", port) == "127.0.0.1"
-    assert outside._try_connect("127.0.0.1", port) == ""
+        assert exposure._try_connect("127.0.0.1", port) == "127.0.0.1"
+    assert exposure._try_connect("127.0.0.1", port) == ""
 
 
 @pytest.mark.parametrize(
@@ -157,7 +157,7 @@ def test_the_scan_distinguishes_open_and_closed_ports() -> None:
 def test_the_control_host_counts_as_a_database_client_if_its_address_is_in_a_client_network(
     source: str, public: str, networks: list[str], is_client: bool
 ) -> None:
-    assert outside._is_client(source, machine(public=public), networks) is is_client
+    assert exposure._is_client(source, machine(public=public), networks) is is_client
 
 
 def test_every_cluster_port_declares_who_may_connect() -> None:

@@ -13,7 +13,7 @@ import pytest
 from swarmbook.components.firewall.ports import port_owner_script
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.params import Params
-from swarmbook.params.guarded import PhaseView
+from swarmbook.params.phase_view import PhaseView
 
 PROXY = 'LISTEN 0 4096 0.0.0.0:3306 0.0.0.0:* users:(("docker-proxy",pid=18743,fd=4))'
 SERVER = 'LISTEN 0 80 0.0.0.0:3306 0.0.0.0:* users:(("mysqld",pid=9,fd=4))'

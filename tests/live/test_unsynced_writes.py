@@ -14,7 +14,7 @@ import pytest
 
 from .conftest import Lab, until
 from .test_recovery import DATA, states
-from .test_use import wait_for_commits, writer
+from .test_workload import wait_for_commits, writer
 from .writer import ask
 
 pytestmark = pytest.mark.long

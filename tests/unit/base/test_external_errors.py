@@ -30,8 +30,7 @@ from click.testing import CliRunner
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError
-from swarmbook.base.secrets import Secret
-from swarmbook.base.translate import (
+from swarmbook.base.external_errors import (
     LIBRARY_GROUPS,
     describe_error,
     internal_error,
@@ -39,6 +38,7 @@ from swarmbook.base.translate import (
     to_swarmbook_error,
     translate_errors,
 )
+from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.cli import main
@@ -224,7 +224,7 @@ WITHIN = {
     "swarmbook.state.cluster": "a lock on a file",
     "swarmbook.cli.new": "writes a notebook",
     "swarmbook.components.galera.query": "within a border of its own",
-    "swarmbook.params.own": "reads one value; what does not parse is a mistake",
+    "swarmbook.params.user_notebooks": "reads one value; what does not parse is a mistake",
     "swarmbook.ssh.compression": "unpacks what comes to ssh.hosts; its caller says what is wrong with it",
     "swarmbook.inventory.ansible": "reads a text; called by inventories.reading",
     "swarmbook.inventory.terraform": "reads a text; called by inventories.reading",

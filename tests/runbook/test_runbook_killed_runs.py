@@ -1,4 +1,4 @@
-"""Test the helpers of tests/live/test_fire.py, which kills runs at many points.
+"""Test the helpers of tests/live/test_killed_runs.py, which kills runs at many points.
 
 The list of kill points must be complete, and the checker must detect every inaccuracy in a record.
 """

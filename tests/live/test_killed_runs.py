@@ -20,7 +20,7 @@ from .kills import LIMIT, Kill, KillSequence, kill_sequences, sample
 
 SEED = int(os.environ.get("SWARMBOOK_FIRE_SEED", "905"))
 ALL = os.environ.get("SWARMBOOK_FIRE") == "all"
-#: CI skips this file. There, test_hardship.py kills runs at a few fixed points instead.
+#: CI skips this file. There, test_build_failures.py kills runs at a few fixed points instead.
 pytestmark = pytest.mark.long
 JOURNEYS = kill_sequences(SEED) if ALL else sample(SEED)
 
