@@ -1,25 +1,10 @@
-"""Plan steps in order without applying them.
-
-A step runs the same code whether it is planned or executed. A :class:`PlannedBook` provides placeholders for nodes that
-do not exist yet. Each step states what it assumes about those nodes, and how its changes affect later steps.
-"""
+"""The effects of planned steps on the steps after them."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
 
-from swarmbook.base.errors import OutOfOrder
-from swarmbook.book.book import Book
-from swarmbook.book.result import StepResult
-from swarmbook.book.step import Step, changes_of
-from swarmbook.model.checks import CheckTable
-from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.plan import PlannedStep
-from swarmbook.params import Params
-from swarmbook.ssh.fleet import Fleet
-from swarmbook.state.cluster import Cluster
 
 
 @dataclass
@@ -40,85 +25,3 @@ class Forecast:
     restored: tuple[str, str] | None = None
     steps: list[PlannedStep] = field(default_factory=list)
     deleted: set[str] = field(default_factory=set)
-
-
-class PlannedBook(Book):
-    """A book for planning, whose nodes may not exist yet."""
-
-    def __init__(self, phase: str, params: Params, cluster: Cluster) -> None:
-        super().__init__(phase, params, cluster=cluster)
-        self.ahead = Forecast()
-        #: Two flags for planning a user's notebook. `observing` is true while one of its steps is being planned.
-        #: `incomplete` is true once a cell has received a placeholder instead of a step's real result.
-        self.observing = self.incomplete = False
-
-    def plans(self, step: Step[Any, Any] | None) -> StepResult:
-        """Plan a user's step instead of running it, and return an empty result. ``step`` is None for a check."""
-        if step is not None:
-            if self.notebook and any((each.phase, each.step) == (self.phase, step.name) for each in self.ahead.steps):
-                raise self.notebook.usage_error(f"two steps are named {step.name}", next="give each step its own name")
-            self.observing = True
-            plan_step(self, step)
-        self.observing, self.incomplete = False, True
-        return StepResult((), CheckTable(()), (), 0, 0.0)
-
-    @property
-    def nodes(self) -> list[Node]:
-        """The nodes in the parameters: inventory entries, and placeholders for nodes that do not exist yet."""
-        if self._removes_nodes or self.standalone:
-            return super().nodes
-        existing = {node.name: node for node in self.cluster.nodes}
-        self.cluster.refuse_removal([*self._all_params.nodes, *self._all_params.without])
-        if any(name not in existing for name in self.ready()):
-            self.cluster.require_nodes(self._all_params.nodes, self.phase, self._all_params.without)
-        return [
-            existing.get(name) or _placeholder_node(name, position)
-            for position, name in enumerate(self.params.nodes, 1)
-        ]
-
-    def ready(self, names: Iterable[str] | None = None) -> list[str]:
-        """Return the given nodes, omitting nodes that a planned step must first create or prepare."""
-        return [name for name in super().ready(names) if name not in self.ahead.absent]
-
-    @property
-    def fleet(self) -> Fleet:
-        """The SSH connections to the nodes that can be probed now."""
-        fleet = super().fleet
-        fleet.remove_hosts(self.ahead.absent)
-        return fleet
-
-
-def _placeholder_node(name: str, position: int) -> Node:
-    """Build a placeholder for a machine that does not exist yet, with a documentation address (RFC 5737)."""
-    address = f"192.0.2.{position}"
-    return Node(name, "", address, address, Endpoint(address, 22), "", disk="the second disk")
-
-
-def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
-    """Plan a step, and add it to the book's forecast.
-
-    Raises:
-        SwarmbookError: An error that would also stop the run.
-    """
-    ahead = book.ahead
-    if ahead.unplannable_reason:
-        ahead.steps.append(PlannedStep(book.phase, step.name, unknown=ahead.unplannable_reason))
-        return
-    found: Any = None
-    observed = False
-    assumed: tuple[str, ...] = ()
-    if (not step.asks_nodes or book.ready()) and not (step.reads_data and ahead.restored):
-        try:
-            with book.asking():
-                found, observed = step.observe(book), True
-        except OutOfOrder:
-            # OutOfOrder is expected if an earlier step of the plan would create this step's prerequisites. In every
-            # other case, it is a real error.
-            if book.notebook or not step.asks_nodes or not any(earlier.changes for earlier in ahead.steps):
-                raise
-    if step.asks_nodes:
-        assumed = tuple(name for name in book.params.nodes if not observed or name in ahead.absent)
-    state = step.assume(ahead, book.params, found)
-    changes = changes_of(step, step.want(book, state), state)
-    step.forecast(ahead, state, changes)
-    ahead.steps.append(PlannedStep(book.phase, step.name, tuple(changes), assumed))

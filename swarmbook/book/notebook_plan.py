@@ -13,7 +13,7 @@ from typing import Any
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.secrets import mask, register_references
-from swarmbook.book.forecast import PlannedBook
+from swarmbook.book.planning import PlannedBook
 from swarmbook.model.notebooks import RUN_VARIABLE, Cell, UserNotebook
 from swarmbook.model.plan import PlannedStep, Review
 from swarmbook.params import Params

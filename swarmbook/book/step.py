@@ -13,7 +13,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast
+from typing import Any, ClassVar, Generic, TypeVar, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
@@ -24,6 +24,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.book.approval import confirm, enforced_plan
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
+from swarmbook.book.forecast import Forecast
 from swarmbook.book.lease import lock_nodes
 from swarmbook.book.result import Displayed, StepResult
 from swarmbook.model.change import Change
@@ -38,9 +39,6 @@ from swarmbook.render.changes import refuse_plan_mismatch, sentence
 from swarmbook.render.drawing import timeline, with_control_host
 from swarmbook.render.progress import ActivityLine
 from swarmbook.state.billing import billing_notice, forget_orders
-
-if TYPE_CHECKING:
-    from swarmbook.book.forecast import Forecast
 
 __all__ = ["Look", "Step", "changes_of", "look"]
 

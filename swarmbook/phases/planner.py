@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook import __version__
-from swarmbook.book.forecast import PlannedBook, plan_step
 from swarmbook.book.notebook_plan import build_review, plan_notebook
+from swarmbook.book.planning import PlannedBook, plan_step
 from swarmbook.book.step import Look, Step
 from swarmbook.model.change import NEW_NODE
 from swarmbook.model.notebooks import notebook_path

@@ -11,7 +11,7 @@ import socket
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -404,6 +404,15 @@ class Host:
             quiet=False,
             flow=CommandStreams(chunks),
         )
+
+    def put_all(self, files: Mapping[str, tuple[bytes, int]]) -> None:
+        """Write small files as root, with one command.
+
+        ``files`` maps each path to its content and mode. The content is not logged.
+        """
+        sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
+        contents = [content for content, _ in files.values()]
+        self.run(receive_command(sizes), flow=CommandStreams(contents))
 
     def forwarding_error(self, address: str, port: int) -> str:
         """Return the reason why the host's SSH server refuses to forward a connection.

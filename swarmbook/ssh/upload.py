@@ -4,14 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING
 
-from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, lines, sh
-
-if TYPE_CHECKING:
-    from swarmbook.ssh.hosts import Host
-
 
 # A lost connection looks like end of file on the node, so check every file's size before replacing any.
 _RECEIVE_SCRIPT = """(umask 022; mkdir -p @{folder}) && umask 077 && rm -f @{new} && head -c @{size} > @{new} || exit 1
@@ -36,12 +30,3 @@ def receive_command(files: Mapping[str, tuple[int, int]]) -> Script:
         *(sh("mv -f @{new} @{path} || exit 1", new=f"{path}.new", path=path) for path in files),
         sh("sync @{folders}", folders=sorted(set(folders.values()))),
     )
-
-
-def put_all(host: Host, files: Mapping[str, tuple[bytes, int]]) -> None:
-    """Write small files on a node as root, with one command.
-
-    ``files`` maps each path to its content and mode. The content is not logged.
-    """
-    sizes = {path: (len(content), mode) for path, (content, mode) in files.items()}
-    host.run(receive_command(sizes), flow=CommandStreams([content for content, _ in files.values()]))

@@ -42,7 +42,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood
-from swarmbook.ssh.upload import put_all
 from swarmbook.state.pki import Purpose
 
 _CONFIG_FILE = "node.json"
@@ -350,7 +349,7 @@ def _upload_files(host: Host, desired: DesiredConsul, paths: tuple[str, ...], *,
             config.pop("bootstrap_expect", None)
         content = json.dumps(config, indent=2).encode() if file == _CONFIG_FILE else desired.private[host.name][file]
         files[path] = content, 0o644 if file == PUBLIC_CA else 0o600
-    put_all(host, files)
+    host.put_all(files)
 
 
 def _label_command(change: Change) -> Script:

@@ -41,7 +41,6 @@ from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.upload import put_all
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, reason_to_renew
 
 _SETTINGS_BACKUP = f"{SETTINGS}.before-swarmbook"
@@ -284,8 +283,7 @@ def _install_engine(book: Book, host: Host, desired: DesiredEngines, engine: Eng
 
 def _put_certificate(book: Book, host: Host, desired: DesiredEngines, engine: EngineState) -> None:
     leaf = desired.targets[host.name].api_certificate
-    put_all(
-        host,
+    host.put_all(
         {
             f"{FOLDER}/ca.pem": (desired.ca_bundle, 0o644),
             f"{FOLDER}/key.pem": (leaf.key, 0o600),

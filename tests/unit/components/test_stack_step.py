@@ -8,7 +8,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from swarmbook.book.forecast import PlannedBook
+from swarmbook.book.planning import PlannedBook
 from swarmbook.components import stack_step
 from swarmbook.model.change import Action, Change
 from swarmbook.model.phases import PhaseId

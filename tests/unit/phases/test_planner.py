@@ -12,7 +12,8 @@ import yaml
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, OutOfOrder
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import Forecast, PlannedBook, plan_step
+from swarmbook.book.forecast import Forecast
+from swarmbook.book.planning import PlannedBook, plan_step
 from swarmbook.book.step import Step
 from swarmbook.model.change import NEW_NODE, Action, Change, Word
 from swarmbook.model.node import Node

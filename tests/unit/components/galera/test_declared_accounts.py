@@ -12,7 +12,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import PlannedBook, plan_step
+from swarmbook.book.planning import PlannedBook, plan_step
 from swarmbook.components.galera.catalog import Account, Catalog, catalog_probe
 from swarmbook.components.galera.declared import (
     Declarations,

@@ -22,7 +22,7 @@ from swarmbook.base.errors import (  # fmt: skip
     WorldError,
 )
 from swarmbook.book.book import Book
-from swarmbook.book.forecast import PlannedBook, plan_step
+from swarmbook.book.planning import PlannedBook, plan_step
 from swarmbook.docker.api import local_engine
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.node import Endpoint, Node
