@@ -8,7 +8,6 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from swarmbook._released import MovedModules
-from swarmbook.base import extensions as _extensions
 
 if TYPE_CHECKING:
     from swarmbook.api.functions import history, plan, run, status, verify
@@ -57,12 +56,3 @@ def __dir__() -> list[str]:
 
 
 sys.meta_path.insert(0, MovedModules())
-_extensions.register(
-    phases="swarmbook.model.phases:PHASES",
-    rotations="swarmbook.model.phases:ROTATIONS",
-    services="swarmbook.components.services:ClusterServices",
-    adapt_examples="swarmbook.params.names:adapt_examples",
-    check_parameters="swarmbook.params.checks:cross_checks",
-    setting_entries="swarmbook.params.server_settings:to_setting_entries",
-    topology="swarmbook.components.topology:topology",
-)

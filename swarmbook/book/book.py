@@ -5,13 +5,13 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
-from swarmbook.base.extensions import extension
+from swarmbook.base.extensions import Extension
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.book.display import display
 from swarmbook.book.result import StepResult
@@ -35,11 +35,30 @@ from swarmbook.state.cluster import Cluster
 if TYPE_CHECKING:
     import pandas
 
-    from swarmbook.components.services import ClusterServices
     from swarmbook.docker.api import Engine
     from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose
 
 __all__ = ["Book"]
+
+
+class Services(Protocol):
+    """The cluster's CAs, Docker Engines and database. :class:`Book` documents the methods of the same names."""
+
+    def authority(self, purpose: Purpose) -> CertificateAuthority: ...
+
+    def leaf(self, purpose: Purpose, name: str, names: list[str], use: KeyUsage) -> Leaf: ...
+
+    def engine(self, name: str) -> Engine: ...
+
+    def sql(
+        self, text: str, args: Sequence[Any] | Mapping[str, Any] | None, member: str, *, read_only: bool
+    ) -> pandas.DataFrame: ...
+
+    def close(self) -> None: ...
+
+
+#: Creates a book's services, given a timeout in seconds.
+SERVICES: Extension[Callable[[Book, float], Services]] = Extension("provide_services")
 
 
 class Book:
@@ -72,7 +91,7 @@ class Book:
         self._in_observe = self._in_look = self._command_trusted = False
         #: Whether the book has no cluster, and works on the hosts in the `hosts` parameter instead.
         self.standalone = False
-        self._opened_services: ClusterServices | None = None
+        self._opened_services: Services | None = None
         self._tunnels: dict[tuple[str, int], Endpoint] = {}
         self._open_tunnels = contextlib.ExitStack()
         self._tunnel_lock = threading.Lock()
@@ -175,14 +194,14 @@ class Book:
 
     @property
     def asked(self) -> list[Host]:
-        """The names of the hosts in :attr:`fleet`, or an empty list if the fleet has not been used yet."""
+        """The hosts in :attr:`fleet`, or an empty list if the fleet has not been used yet."""
         return list(self._fleet) if self._fleet is not None else []
 
     @property
-    def _services(self) -> ClusterServices:
+    def _services(self) -> Services:
         with self._services_lock:  # a step may call this from several threads, one per node
             if self._opened_services is None:
-                self._opened_services = extension("services")(self, self._all_params.wait_timeout)
+                self._opened_services = SERVICES.load()(self, self._all_params.wait_timeout)
             return self._opened_services
 
     def authority(self, purpose: Purpose) -> CertificateAuthority:

@@ -13,10 +13,11 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, TypeVar, cast
+from typing import Any, ClassVar, Generic, Protocol, TypeVar, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
+from swarmbook.base.extensions import Extension
 from swarmbook.base.external_errors import is_external, to_swarmbook_error
 from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.secrets import mask
@@ -32,19 +33,27 @@ from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.deployed import Material
 from swarmbook.model.plan import Plan
 from swarmbook.model.registry import Kind, phase_of, plan_title
-from swarmbook.model.rundir import RunFolder
 from swarmbook.model.step_output import UNCALLED_MIME, uncalled_warning
 from swarmbook.params import Params
 from swarmbook.render.changes import refuse_plan_mismatch, sentence
 from swarmbook.render.drawing import timeline, with_control_host
 from swarmbook.render.progress import ActivityLine
-from swarmbook.state.billing import billing_notice, forget_orders
 
 __all__ = ["Look", "Step", "changes_of", "look"]
 
 T = TypeVar("T")
 Seen = TypeVar("Seen")
 Wanted = TypeVar("Wanted")
+
+
+class StepListener(Protocol):
+    """Receives the outcome of a step."""
+
+    def __call__(self, book: Book, *, failed: bool) -> None: ...
+
+
+#: Called when a step returns its result or raises a SwarmbookError.
+AFTER_STEP: Extension[StepListener] = Extension("provide_after_step")
 
 
 class Step(ABC, Generic[Seen, Wanted]):
@@ -113,10 +122,10 @@ class Step(ABC, Generic[Seen, Wanted]):
         """Record in ``ahead`` how these changes affect later steps. Used only for planning."""
 
     def advance(self, book: Book) -> bool:
-        """Advance to the next stage after all checks have passed. Most steps have only one stage.
+        """Advance to the next round after all checks have passed. Most steps have only one round.
 
         Returns:
-            Whether there is another stage. If so, the step runs again.
+            Whether there is another round. If so, the step runs again.
         """
         return False
 
@@ -140,8 +149,8 @@ class Step(ABC, Generic[Seen, Wanted]):
     def __call__(self, book: Book) -> StepResult:
         """Observe, plan, apply the changes under the cluster's lock, observe again, and verify.
 
-        A step without changes observes only once. A step with several stages (:meth:`advance`) repeats the cycle for
-        each stage.
+        A step without changes observes only once. A step with several rounds (:meth:`advance`) repeats the cycle for
+        each round.
 
         Raises:
             ConfirmationMissing: A change costs money or destroys data, and was not confirmed.
@@ -164,12 +173,12 @@ class Step(ABC, Generic[Seen, Wanted]):
                 )
             return execution.result((), table, self.hosts(book), looked=True)
         with execution:
-            done, wanted, seen = self._run_stage(book, enforced_plan())
+            done, wanted, seen = self._run_round(book, enforced_plan())
             checks = _checks_of(self, wanted, seen)
             while all(check.ok for check in checks) and self.advance(book):
                 invalidate()
-                # Later stages are not compared with the plan, because the approval of the first stage covers them.
-                changes, wanted, seen = self._run_stage(book)
+                # Later rounds are not compared with the plan, because the approval of the first round covers them.
+                changes, wanted, seen = self._run_round(book)
                 done += changes
                 checks = _checks_of(self, wanted, seen)
             book.keep_files(self.files(book, wanted))
@@ -187,7 +196,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             return contextlib.nullcontext()
         return lock_nodes(book, what)
 
-    def _run_stage(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
+    def _run_round(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
         with book.asking():
             seen = self.observe(book)
         with book.cluster.staged() as commit_staged:
@@ -323,26 +332,10 @@ class _Execution:
             if commands:
                 table = Table(["step"], [["stopped: " + error.what]])
                 display(StepResult((), table, commands, len(self._book.params.nodes), 0.0, stopped=True))
-            self._report_machine_costs(failed=True)
+            AFTER_STEP.load()(self._book, failed=True)
         if raw is not None:
             assert error is not None
             raise error from raw
-
-    def _report_machine_costs(self, *, failed: bool) -> None:
-        """Outside ``swarmbook run``, print what the newly ordered machines cost if the step has failed.
-
-        Once a step has verified the database, the orders are forgotten, and later failures print no notice.
-        """
-        book = self._book
-        if RunFolder.of_this_process() is not None:
-            return
-        if failed and (notice := billing_notice(book.cluster)):
-            # Imported here, so that a notebook that succeeds need not import click.
-            from swarmbook.base.terminal import say
-
-            say(notice, err=True)
-        elif not failed and phase_of(book.phase).database_available and phase_of(book.phase).only_verifies:
-            forget_orders(book.cluster)
 
     def result(
         self,
@@ -363,7 +356,7 @@ class _Execution:
         seconds = time.monotonic() - self._started
         picture = timeline(with_control_host([(0.0, seconds)], work), "Timeline of this step") if work else ""
         result = StepResult(tuple(changes), shown, commands, hosts, seconds, looked, picture, traces=traces, said=said)
-        self._report_machine_costs(failed=bool(result.failed))
+        AFTER_STEP.load()(self._book, failed=bool(result.failed))
         if result.failed:
             display(result)
             assert isinstance(shown, CheckTable)

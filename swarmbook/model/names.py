@@ -8,12 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from swarmbook.base.codes import Code
-from swarmbook.base.extensions import extension
+from swarmbook.base.extensions import Extension
 from swarmbook.base.secrets import exempt_names
 from swarmbook.model import states
 from swarmbook.model.change import Action
 from swarmbook.model.ledger import EVENTS
 from swarmbook.model.registry import PHASES
+
+#: The names of the credentials that can be rotated.
+ROTATION_NAMES: Extension[Iterable[str]] = Extension("provide_rotation_names")
 
 _RECORD_FILES = (
     "ledger.jsonl",
@@ -34,7 +37,7 @@ def exempt_names_from_masking(more: Iterable[str] = ()) -> None:
 def _built_in_names() -> Iterator[str]:
     yield from _RECORD_FILES
     yield from EVENTS
-    yield from extension("rotations")
+    yield from ROTATION_NAMES.load()
     yield from (code.value for code in Code)
     yield from (action.value for action in Action)
     yield from (word for name, word in vars(states).items() if name.isupper() and isinstance(word, str))

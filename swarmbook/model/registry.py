@@ -1,13 +1,12 @@
-"""Types and lookups for the built-in phases. The table of phases comes from the extension point ``phases``."""
+"""Types and lookups for the built-in phases. The table of phases is in ``phases.py``."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import cast
 
-from swarmbook.base.extensions import extension
+from swarmbook.base.extensions import Extension
 from swarmbook.model.released_steps import IDS_BY_TITLE, PLAN_TITLES_BY_ID, TITLES_BY_ID
 
 
@@ -102,17 +101,21 @@ class Phase:
         return f"{self.number}_{self.name}.ipynb"
 
 
+#: The table behind :data:`PHASES`.
+PHASE_TABLE: Extension[Mapping[str, Phase]] = Extension("provide_phase_table")
+
+
 class _RegisteredPhases(Mapping[str, Phase]):
     """A mapping that loads the table of phases on first use, because the table's module imports this module."""
 
     def __getitem__(self, number: str) -> Phase:
-        return cast("Phase", extension("phases")[number])
+        return PHASE_TABLE.load()[number]
 
     def __iter__(self) -> Iterator[str]:
-        return iter(extension("phases"))
+        return iter(PHASE_TABLE.load())
 
     def __len__(self) -> int:
-        return len(extension("phases"))
+        return len(PHASE_TABLE.load())
 
 
 #: The built-in phases by number, in order.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, get_args
@@ -12,7 +12,7 @@ from pydantic import ValidationError
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ParameterError
-from swarmbook.base.extensions import extension
+from swarmbook.base.extensions import Extension
 from swarmbook.base.inputs import BadInput, join_truncated, read_input
 from swarmbook.base.secrets import REFERENCE_PATTERN
 from swarmbook.base.text import format_count, shell_quoted, truncate
@@ -38,6 +38,12 @@ from swarmbook.params.user_notebooks import (
     storage_key,
     uses_parameter,
 )
+
+#: Finds contradictions between the parameters, skipping the named ones.
+CROSS_CHECKS: Extension[Callable[[Params, set[str]], Iterable[Mistake]]] = Extension("provide_cross_checks")
+
+#: Converts each accepted form of `mariadb_settings` to a list.
+SETTING_ENTRIES: Extension[Callable[[object], object]] = Extension("provide_setting_entries")
 
 _PER_RUN_PARAMETERS = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 
@@ -135,7 +141,7 @@ def _undo_yaml_coercion(name: str, value: Any) -> Any:
         return type(field.default)()
     if value is False and "no" in get_args(field.annotation):
         return "no"
-    return extension("setting_entries")(value) if name == "mariadb_settings" else value
+    return SETTING_ENTRIES.load()(value) if name == "mariadb_settings" else value
 
 
 def _split_plain_notebook_values(
@@ -354,7 +360,7 @@ def _validate_built_in(
     reported = {m.key for m in mistakes}
     mistakes += [
         m
-        for m in extension("check_parameters")(params, reported | (Params.model_fields.keys() - set(names)))
+        for m in CROSS_CHECKS.load()(params, reported | (Params.model_fields.keys() - set(names)))
         if m.key not in reported and m.key in names
     ]
     return (None if mistakes else params), mistakes

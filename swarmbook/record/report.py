@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.extensions import extension
+from swarmbook.base.extensions import Extension
 from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.secrets import mask
@@ -16,6 +17,9 @@ from swarmbook.record.page import format_utc, html_page
 from swarmbook.record.pictures import timeline_rows
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import previous_run
+
+#: Draws the run's nodes and their components.
+TOPOLOGY: Extension[Callable[[Record], Markup]] = Extension("provide_topology")
 
 
 def report_html(record: Record, *, before: Record | None = None, signature: str = "") -> str:
@@ -33,7 +37,7 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
         "difference": ("Changes since the last run", sections.comparison_section(record, before)),
         "approval": ("Plan and approval", sections.approval_section(record)),
         "timeline": ("Timeline", timeline_rows(record)),
-        "topology": ("Topology", extension("topology")(record) if has_cluster else Markup("")),
+        "topology": ("Topology", TOPOLOGY.load()(record) if has_cluster else Markup("")),
         "checks": ("Checks", sections.checks_section(record)),
         "steps": ("Steps and commands", sections.steps_section(record)),
         "parameters": ("Parameters", sections.parameters_section(record)),

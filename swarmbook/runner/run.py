@@ -12,13 +12,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 import nbformat
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ERROR_MIME, Interrupted, exit_code_for
-from swarmbook.base.extensions import extension
+from swarmbook.base.extensions import Extension
 from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask, mask_data, register_references, watch_cluster_folder
@@ -48,6 +48,16 @@ from swarmbook.runner.failure import LogCollector, collect_failure_logs
 from swarmbook.runner.kernels import DEFAULT_KERNEL, WARM_UP_SCRIPT, KernelPool, kernel_for, log
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.stop import StopSignals
+
+
+class ExampleAdapter(Protocol):
+    """Adapts the examples in a Markdown cell to the parameters and their file."""
+
+    def __call__(self, text: str, parameters: Mapping[str, Any], file: str) -> str: ...
+
+
+#: Makes the commands in a recorded notebook fit the cluster of the run.
+ADAPT_EXAMPLES: Extension[ExampleAdapter] = Extension("provide_adapt_examples")
 
 #: Login errors stop a run even with ``continue_on_failure``. Later notebooks could not log in either, and sshd
 #: penalizes repeated attempts (PerSourcePenalties).
@@ -283,9 +293,7 @@ def _execute(
         parameters = _injected_parameters(chapter, evidence.cluster.name if evidence.cluster else "")
         has_cluster = chapter.own is None or (evidence.cluster is not None and evidence.cluster.exists())
         reword = (
-            partial(extension("adapt_examples"), parameters=chapter.parameters, file=chapter.file)
-            if has_cluster
-            else None
+            partial(ADAPT_EXAMPLES.load(), parameters=chapter.parameters, file=chapter.file) if has_cluster else None
         )
         plain_notebook = chapter.own if chapter.own and chapter.own.is_plain else None
         execute_notebook(

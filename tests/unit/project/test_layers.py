@@ -13,7 +13,7 @@ else:
     import tomli as tomllib
 
 #: The only modules at the top level of the package. All others belong to a layer.
-PUBLIC = {"__init__.py", "notebook.py", "__main__.py", "_released.py"}
+PUBLIC = {"__init__.py", "notebook.py", "__main__.py", "_extensions.py", "_released.py"}
 
 
 def _contracts(root: Path) -> dict[str, dict[str, object]]:
