@@ -9,8 +9,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from swarmbook.api import selection
+from swarmbook.api.planning import plan_with_progress
+from swarmbook.api.preflight import register_secrets
 from swarmbook.api.results import PlanResult, Run
-from swarmbook.api.session import Session, plan_with_progress, register_secrets
+from swarmbook.api.session import Session
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import use_file, use_provider
 from swarmbook.model.notebooks import NotebookSelection, references

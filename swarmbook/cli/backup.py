@@ -9,8 +9,9 @@ from typing import Any
 
 import click
 
+from swarmbook.api.preflight import register_secrets
 from swarmbook.api.selection import for_command
-from swarmbook.api.session import Session, register_secrets
+from swarmbook.api.session import Session
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.base.hints import current_file
 from swarmbook.base.text import shell_quoted

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from swarmbook.api.approval import approve
+from swarmbook.api.planning import needs_approval, plan_with_progress
+from swarmbook.api.preflight import register_secrets
 from swarmbook.api.selection import default_notebooks, selected_notebooks
-from swarmbook.api.session import needs_approval, plan_with_progress, register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing, Interrupted, ParameterError, SwarmbookError, UsageError
 from swarmbook.base.hints import insert_params_file

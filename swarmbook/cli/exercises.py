@@ -77,7 +77,7 @@ def challenge(
     A challenge is solved when all members serve the application again, and no acknowledged commit is lost.
     """
     from swarmbook.api.functions import run
-    from swarmbook.api.session import register_secrets
+    from swarmbook.api.preflight import register_secrets
     from swarmbook.exercises import challenge as current
     from swarmbook.exercises.challenge_lab import require_lab
 

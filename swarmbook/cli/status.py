@@ -14,7 +14,7 @@ from pathlib import Path
 
 import click
 
-from swarmbook.api.session import register_secrets
+from swarmbook.api.preflight import register_secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError, WorldError
 from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters

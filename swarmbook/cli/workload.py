@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from swarmbook.api.session import register_secrets
+from swarmbook.api.preflight import register_secrets
 from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
 from swarmbook.params import Params
 

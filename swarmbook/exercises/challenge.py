@@ -8,8 +8,9 @@ import time
 from collections.abc import Callable
 
 from swarmbook.api import functions
+from swarmbook.api.planning import plan_with_progress
 from swarmbook.api.selection import for_command
-from swarmbook.api.session import Session, plan_with_progress
+from swarmbook.api.session import Session
 from swarmbook.base.errors import ConfirmationMissing, LockHeld, UsageError, WaitTimeout, WorldError
 from swarmbook.base.hints import insert_params_file
 from swarmbook.book.book import Book

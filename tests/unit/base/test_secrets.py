@@ -27,7 +27,7 @@ from cryptography.x509 import load_pem_x509_certificate
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.api.session import register_secrets
+from swarmbook.api.preflight import register_secrets
 from swarmbook.base import secrets
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmbook.api.session import _preflight
+from swarmbook.api.preflight import preflight
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.params import Params
@@ -25,14 +25,14 @@ def test_a_lost_secret_is_not_replaced(cluster: Cluster, folder: str, name: str)
     cluster.secret("galera-password")
     CertificateAuthority(cluster.pki_folder / "database", "CA")
     cluster.record_irreplaceable_files()
-    _preflight(PARAMS, cluster, ["07"])
+    preflight(PARAMS, cluster, ["07"])
     shutil.rmtree(cluster.folder / folder)
     with raises(Code.SECRET_LOST, f"{folder}/{name}", "swarmbook explain secret-lost"):
-        _preflight(PARAMS, cluster, ["07"])
-    _preflight(PARAMS, cluster, ["91"])
+        preflight(PARAMS, cluster, ["07"])
+    preflight(PARAMS, cluster, ["91"])
     record = cluster.folder / "generated"
     record.write_text(record.read_text().replace(f"{folder}/{name}\n", ""))
-    _preflight(PARAMS, cluster, ["07"])
+    preflight(PARAMS, cluster, ["07"])
 
 
 @pytest.mark.parametrize("lost", ["ca-1.key", "ca-1.pem", "authority.json"])
@@ -59,6 +59,6 @@ def test_cancel_lists_other_parameter_files_that_use_the_clusters_secrets(
     folder.mkdir(exist_ok=True)
     (folder / "far.yaml").write_text("mariadb_password: file:clusters/lab/secrets/galera-password\n")
     (folder / "other.yaml").write_text("mariadb_password: file:clusters/lab2/secrets/a  # file:clusters/lab/a\n")
-    _preflight(PARAMS, cluster, ["91"])
+    preflight(PARAMS, cluster, ["91"])
     warning = capsys.readouterr().err
     assert "params/far.yaml" in warning and "other.yaml" not in warning

@@ -1,0 +1,62 @@
+"""Prepare each notebook of a run with its parameters."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from swarmbook.base.secrets import register_references
+from swarmbook.base.terminal import say
+from swarmbook.model.change import typed
+from swarmbook.model.notebooks import UserNotebook, notebook_path
+from swarmbook.model.phases import PHASES
+from swarmbook.model.plan import Plan
+from swarmbook.model.results import NotebookJob
+from swarmbook.params import Params
+from swarmbook.params.user_notebooks import notebook_values, stored_values, uses_parameter
+from swarmbook.state.cluster import Cluster
+
+
+def build_job(
+    number: str, params: Params, cluster: Cluster, user_notebooks: Mapping[str, UserNotebook], *, standalone: bool
+) -> NotebookJob:
+    """Build the job for one notebook, without a confirmation word.
+
+    Args:
+        user_notebooks: All of the user's notebooks in this run, by number or path.
+        standalone: The run has no cluster.
+    """
+    notebooks = list(user_notebooks.values())
+    values = stored_values(params, notebooks, defaults=not standalone) | {"confirm": ""}
+    if number in PHASES:
+        return NotebookJob(notebook_path(number, cluster.root), values, number, PHASES[number].name)
+
+    notebook = user_notebooks[number]
+    job = NotebookJob.of(notebook, values)
+    stems = [other.path.stem for other in notebooks]
+    if not job.name and stems.count(notebook.path.stem) > 1:
+        job = replace(job, number=f"{job.number}-{notebooks.index(notebook) + 1}")
+
+    given = notebook_values(notebook, values, cluster.name)
+    register_references([declared.default for declared in notebook.parameters.values()], cluster.root)
+    for name in given:
+        if not any(uses_parameter(other, name) for other in notebooks):
+            say(f"warning: {notebook.path.name} does not use the parameter {name}", err=True)
+    # Resolve the secrets now, so that a missing secret fails early and the values are masked in all later output.
+    for name, declared in notebook.parameters.items():
+        reference = given.get(name, declared.default)
+        if declared.secret and reference != "generate":
+            cluster.secret(name, reference)
+    return job
+
+
+def add_confirmations(jobs: dict[str, NotebookJob], plan: Plan, *, last_number: str) -> None:
+    """Pass each confirmation word of an approved plan to the notebook that requires it."""
+    for step, change in plan.changes:
+        if not change.word:
+            continue
+        # A user's notebook can pass a built-in phase's number to open_book. Its steps are then planned under that
+        # number, which is not among this run's notebooks. In that case, pass the confirmation to the last notebook.
+        number = step.phase if step.phase in jobs else last_number
+        parameters = {**jobs[number].parameters, "confirm": typed(change.word, [change])}
+        jobs[number] = replace(jobs[number], parameters=parameters)

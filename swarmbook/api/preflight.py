@@ -1,0 +1,91 @@
+"""The checks before a run that need no notebook, and that parameter validation does not cover."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from swarmbook.base import secrets
+from swarmbook.base.process import raise_open_file_limit
+from swarmbook.base.terminal import say
+from swarmbook.model.names import exempt_names_from_masking
+from swarmbook.model.phases import PhaseId
+from swarmbook.model.registry import Kind, phase_of
+from swarmbook.params import Params
+from swarmbook.params.accounts import parse_user, password_name
+from swarmbook.state.cluster import Cluster
+
+#: These secrets are checked before the run, because the only notebook that reads them runs last.
+_SECRETS_CHECKED_EARLY = {
+    PhaseId.SCHEDULED_BACKUPS: ("backup_node_login",),
+    PhaseId.MONITORING: ("alert_smtp_password", "alert_webhook", "alert_heartbeat"),
+}
+
+
+def preflight(params: Params, cluster: Cluster, numbers: Sequence[str]) -> None:
+    """Raise an error if these notebooks cannot succeed, and print warnings about their effects."""
+    raise_open_file_limit()
+    register_secrets(params)
+    _resolve_phase_secrets(params, cluster, numbers)
+    if {PhaseId.PROVISION, PhaseId.SWARM, PhaseId.CONSUL} & set(numbers):
+        from swarmbook.images.pins import download_notice
+
+        if notice := download_notice(cluster.folder, params):
+            say(notice, err=True)
+    if PhaseId.GALERA in numbers and params.mariadb_init_scripts:
+        from swarmbook.components.galera.scripts import initial_scripts
+
+        # The init scripts are read only at bootstrap, so they need not exist once the cluster has been built.
+        initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
+    if phase_of(numbers[-1]).kind is not Kind.TEARDOWN:
+        cluster.refuse_missing_secrets()
+    if PhaseId.CANCEL in numbers and (files := _files_using_secrets_of(cluster)):
+        say(
+            f"warning: files in {cluster.folder} will be deleted, but are used by {', '.join(files)}. "
+            "Copy them elsewhere and update those parameters first.",
+            err=True,
+        )
+    shrinks = any(phase_of(number).removes_nodes for number in numbers)
+    if cluster.exists() and phase_of(numbers[-1]).kind is not Kind.TEARDOWN and not shrinks:
+        cluster.refuse_removal([*params.nodes, *params.without])
+
+
+def register_secrets(params: Params) -> None:
+    """Register the secrets that the parameters refer to, so that they are masked.
+
+    Raises:
+        UsageError: A reference cannot be resolved, or its value is not acceptable as a secret.
+    """
+    generators = {
+        "consul_gossip_key": secrets.gossip_key,
+        "consul_management_token": secrets.token,
+        "mariadb_password": secrets.password,
+        "backup_password": secrets.password,
+    }
+    exempt_names_from_masking(params.names())
+    for name, make in generators.items():
+        reference = getattr(params, name)
+        if reference != "generate":
+            secrets.resolve(name, reference, Cluster(params.cluster).folder / "secrets", make)
+
+
+def _resolve_phase_secrets(params: Params, cluster: Cluster, numbers: Sequence[str]) -> None:
+    """Resolve the secrets now, so that a missing secret fails early and the values are masked in all later output."""
+    if {PhaseId.GALERA, PhaseId.VERIFY_GALERA} & set(numbers):
+        for user, reference in map(parse_user, params.mariadb_users):
+            if reference != "generate":
+                cluster.secret(password_name(params, user), reference)
+    for number, names in _SECRETS_CHECKED_EARLY.items():
+        if number not in numbers:
+            continue
+        for name in names:
+            reference = getattr(params, name)
+            if reference.startswith(("env:", "file:")):
+                cluster.secret(name, reference)
+
+
+def _files_using_secrets_of(cluster: Cluster) -> list[str]:
+    """List the parameter files that read a secret from this cluster's directory, such as the file of a standby."""
+    reference = re.compile(rf"^[^#\n]*file:\S*clusters/{re.escape(cluster.name)}/", re.MULTILINE)
+    files = sorted(file for file in (cluster.root / "params").glob("*.y*ml") if file.is_file())
+    return [f"params/{file.name}" for file in files if reference.search(file.read_text("utf-8", "replace"))]
