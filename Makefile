@@ -18,7 +18,7 @@ BOOK := .venv-book/.ready
 # The RO-Crate validator has its own environment, because it requires a different version of rich than SoftLayer.
 CRATE := .venv-crate/.ready
 # The validator's JSON-LD contexts are not part of this repository: see tests/unit/ro-crate/README.md.
-CRATE_CONTEXTS ?= ../shared/data/ro-crate
+CRATE_CONTEXTS ?= .crate-contexts
 # Sphinx has its own environment, which can also import the packages in .venv.
 SITE := .venv-docs/.ready
 # What codespell checks; its settings are in pyproject.toml.

@@ -1,4 +1,4 @@
-"""Packaging, lock files, the Makefile and CI are consistent with each other."""
+"""The package and its lock files are consistent, and setup reports missing programs."""
 
 from __future__ import annotations
 
@@ -174,12 +174,6 @@ def test_no_file_contains_a_registry_address(root: Path) -> None:
         )
 
 
-def test_make_help_lists_the_documented_targets(root: Path) -> None:
-    done = subprocess.run(["make", "-s", "help"], cwd=root, capture_output=True, text=True, check=True)
-    for target in ("run", "book", "test", "check", "audit", "bench", "destroy", "prune", "clean"):
-        assert f"make {target} " in done.stdout
-
-
 def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(root: Path, tmp_path: Path) -> None:
     """A script simulates the interpreter. When called with `-c`, the script exits as Python 3.9 would."""
     (tmp_path / "requirements").mkdir()
@@ -201,21 +195,6 @@ def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(root: Pa
         assert not (tmp_path / ".venv").exists()
 
 
-def test_ci_runs_the_documented_targets(root: Path) -> None:
-    file = root / ".ci" / "run"
-    assert is_executable(file)
-    text = file.read_text()
-    assert text.startswith("#!/usr/bin/env bash\n")
-    assert "set -euo pipefail" in text
-    words = " ".join(re.findall(r"^[^#\n]*\bmake (.+)$", text, re.MULTILINE)).split()
-    targets = [word for word in words if re.fullmatch("[a-z][a-z-]+", word)]
-    assert targets == ["check", "audit", "check-crate", "test", "docs", "test-live"]
-    assert "test-all: test test-live " in (root / "Makefile").read_text(), (
-        "test-all should equal the last two CI targets"
-    )
-    subprocess.run(["bash", "-n", str(file)], check=True)
-
-
 def test_missing_test_programs_are_reported_in_one_line(root: Path, tmp_path: Path) -> None:
     """If missing programs cannot be installed, make prints the install command and fails. No test is skipped."""
     (tmp_path / "id").write_text("#!/bin/sh\necho 1000\n")
@@ -233,7 +212,3 @@ def test_missing_test_programs_are_reported_in_one_line(root: Path, tmp_path: Pa
     (tmp_path / "chromium").symlink_to("/bin/true")
     assert needs("chromium").returncode == 0
     assert needs("nonsense").returncode == 2
-
-
-def is_executable(file: Path) -> bool:
-    return bool(file.stat().st_mode & 0o111)

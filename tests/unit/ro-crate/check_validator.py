@@ -22,7 +22,7 @@ Recorded = Callable[..., Path]
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 #: Read at import time, before fixtures change the environment. A relative path starts at the repository root.
-CONTEXTS = ROOT / os.environ.get("CRATE_CONTEXTS", "../shared/data/ro-crate")
+CONTEXTS = ROOT / os.environ.get("CRATE_CONTEXTS", ".crate-contexts")
 #: Validator recommendations that no run can meet, because they require URLs or the operator's organisation.
 UNKNOWN = {"SHOULD have a url", "SHOULD be an absolute URI", "`publisher`", "affiliation"}
 
