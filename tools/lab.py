@@ -223,7 +223,7 @@ def describe_machine() -> dict[str, Any]:
     return {
         "cores": cores,
         "memory_gib": round(memory, 1),
-        "kernel": platform.release(),
+        "kernel": platform.release().partition("-")[0],
         "architecture": platform.machine(),
         "python": platform.python_version(),
         "docker_engine": _engine_version(),

@@ -35,6 +35,11 @@ Measured with {machine}
 
 {table}
 
+The `outvoted` drill first makes the writer's data diverge, and then commits a change that the readers cannot apply.
+That commit is acknowledged, but the cluster discards it, and you must [recover it manually](divergence.md).
+
+This lab has binary logs. [Performance](performance.md#an-idle-cluster) gives separately measured times for `kill` and `power` without them.
+
 ## Faults in detail
 
 Whenever the writer fails, writes pause until a new writer is elected.
@@ -65,12 +70,30 @@ def result_rows(results: Sequence[Result]) -> list[list[str]]:
     for name, fault in FAULTS.items():
         runs = [run for run in results if run.fault == name]
         if runs:
-            table_rows.append([
-                fault.description, name, _format_seconds([run.detect_s for run in runs]), _format_seconds([run.gap_s for run in runs]), _format_seconds([run.slowest_s for run in runs]), _format_seconds([run.whole_s for run in runs]),
-                str(sum(run.acknowledged for run in runs)), str(sum(run.again for run in runs)),
-                f"{sum(run.stale for run in runs)} of {sum(run.reads for run in runs)}", "none" if all(run.kept for run in runs) else "SOME",
-            ])  # fmt: skip
+            table_rows.append(
+                [
+                    fault.description,
+                    name,
+                    _format_seconds([run.detect_s for run in runs]),
+                    _format_seconds([run.gap_s for run in runs]),
+                    _format_seconds([run.slowest_s for run in runs]),
+                    _format_seconds([run.whole_s for run in runs]),
+                    str(sum(run.acknowledged for run in runs)),
+                    str(sum(run.again for run in runs)),
+                    f"{sum(run.stale for run in runs)} of {sum(run.reads for run in runs)}",
+                    _describe_loss(name, runs),
+                ]
+            )
     return table_rows
+
+
+def _describe_loss(name: str, runs: Sequence[Result]) -> str:
+    if not all(run.kept for run in runs):
+        return "SOME"
+    if name == "outvoted":
+        # Each run makes one commit outside the sample application, and requires Galera to discard it.
+        return f"{len(runs)}, kept only in set-aside data"
+    return "none"
 
 
 def _format_seconds(values: Sequence[float | None]) -> str:
