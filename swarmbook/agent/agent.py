@@ -65,30 +65,37 @@ class Agent:
         # Shared with the signal handler and the other threads:
         self.stop = threading.Event()
         self.watchdog: Watchdog = Watchdog(name, lambda: self.publisher.status.writer_name == name)
-        self.publisher = Publisher(cluster, name, network, self.stop, lambda: self.watchdog.progress)
+        self.publisher = Publisher(
+            cluster=cluster, name=name, network=network, stop=self.stop, progress=lambda: self.watchdog.progress
+        )
         self.writer_tasks = WriterTasks(lambda: self.publisher.status.term)
 
     def run(self) -> None:
         """Run the control loop until the agent is asked to stop and has handed over the writer role."""
-        deadline, interval, eviction, publisher = 0.0, PollInterval(), Eviction(), self.publisher
+        deadline = 0.0
+        interval = PollInterval()
+        eviction = Eviction()
+        publisher = self.publisher
         while True:
-            started, answered, listening, view = time.monotonic(), True, True, _view_version()
+            started = time.monotonic()
+            answered = True
+            listening = True
+            view = _view_version()
             if self.stop.is_set() and not self._memory.stopping:
                 self._memory = replace(self._memory, stopping=True)
                 deadline = started + 10
             try:
                 poll = self._step()
-                holds_role, cluster_status = poll.is_writer and poll.primary, poll.cluster_status
+                holds_role = poll.is_writer and poll.primary
+                cluster_status = poll.cluster_status
             except ServerError as error:
                 self._log_change(f"the server does not respond: {error}")
                 publisher.status = Status(why=str(error))
                 self._election.require_causal_read()
-                holds_role, cluster_status, answered, listening = (
-                    False,
-                    "",
-                    False,
-                    not isinstance(error, ServerNotListening),
-                )
+                holds_role = False
+                cluster_status = ""
+                answered = False
+                listening = not isinstance(error, ServerNotListening)
             if (signal_to_send := eviction.next_signal(cluster_status, time.monotonic())) is not None:
                 log(f"the server has left the cluster and cannot rejoin; sending {signal_to_send.name} to restart it")
                 signal_server(signal_to_send)
@@ -104,7 +111,9 @@ class Agent:
 
     def _sleep(self, seconds: float, view: object, *, wake_on_change: bool) -> None:
         """Sleep until the next poll. With ``wake_on_change``, run cheap checks meanwhile and return on a change."""
-        deadline, last_change, status = time.monotonic() + seconds, self.publisher.last_change, self.publisher.status
+        deadline = time.monotonic() + seconds
+        last_change = self.publisher.last_change
+        status = self.publisher.status
         while wake_on_change and deadline - time.monotonic() > POLL_INTERVAL_S:
             time.sleep(POLL_INTERVAL_S)
             if (
@@ -172,7 +181,8 @@ class Agent:
 
     def _act(self, decision: Decision, poll: Poll) -> bool:
         """Carry out a decision. Return False if there was nothing to do."""
-        action, row = decision.action, poll.row
+        action = decision.action
+        row = poll.row
         # A disconnected server cannot commit until it restarts, and fencing it would hang.
         if poll.cluster_status == "Disconnected":
             # Sync the server's last errors, so that the reason for the disconnect survives a power cut.
@@ -211,19 +221,29 @@ class Agent:
             self._election.set_writer(row, decision.new_writer or MemberId("", ""), decision.why)
         except FenceBlocked as blocker:
             log(f"the handover is withdrawn, because it is blocked by {blocker}")
-            self._blocked_by, self._memory = str(blocker), replace(self._memory, fence_blocked=True)
+            self._blocked_by = str(blocker)
+            self._memory = replace(self._memory, fence_blocked=True)
             self._election.cancel_switchover(row)
         finally:
             publisher.handing_over = False
 
     def _publish_status(self, poll: Poll) -> None:
         elected = poll.is_writer and poll.serves and not poll.read_only and poll.row_is_current
-        (self.writer_tasks.elected.set if elected else self.writer_tasks.elected.clear)()
+        if elected:
+            self.writer_tasks.elected.set()
+        else:
+            self.writer_tasks.elected.clear()
         refuses_readers = not poll.primary or (elected and self.writer_tasks.other_readers_exist)
+        if refuses_readers:
+            reads = 503
+        elif poll.synced:
+            reads = 200
+        else:
+            reads = 404
         self.publisher.status = status = Status(
             writer=200 if elected else 503,
             reader=200 if poll.primary and poll.synced else 503,
-            reads=503 if refuses_readers else 200 if poll.synced else 404,
+            reads=reads,
             full=poll.connections_full,
             observed_at=time.monotonic(),
             state=poll.local_state,
@@ -240,7 +260,12 @@ class Agent:
             follows=poll.following.source if poll.following is not None else "",
             replica=self._replication.replica if poll.is_writer else None,
         )
-        role = "writer" if status.writer == 200 else "reader" if status.reader == 200 else "not serving"
+        if status.writer == 200:
+            role = "writer"
+        elif status.reader == 200:
+            role = "reader"
+        else:
+            role = "not serving"
         mode = "read-only" if poll.read_only else "writable"
         self._log_change(f"{role}: {status.state}, {mode}, term {status.term}, writer {status.writer_name or 'none'}")
 

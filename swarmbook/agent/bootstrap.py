@@ -15,7 +15,9 @@ from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, RUNNING_SCRIPT_FILE, 
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, log, show_errors
 from swarmbook.agent.settings import Settings
 
-_MARKER, _USED_MARKER, _DONE_MARKER = ROOT / "bootstrap", ROOT / "bootstrap.used", ROOT / "bootstrapped"
+_MARKER = ROOT / "bootstrap"
+_USED_MARKER = ROOT / "bootstrap.used"
+_DONE_MARKER = ROOT / "bootstrapped"
 _INIT_SCRIPTS_FOLDER = ROOT / "init.d"
 _DECOMPRESSORS = {".gz": "gzip", ".xz": "xz", ".zst": "zstd", ".bz2": "bzip2"}
 #: The port on which the new datadir is served. It is Galera's SST port, which is still free during the bootstrap.
@@ -112,7 +114,8 @@ def _application_account_sql(database: str, user: str) -> str:
 
 def _run_script(processes: Processes, name: str, client: list[str]) -> None:
     log(f"running {name}")
-    path, output = _INIT_SCRIPTS_FOLDER / name, RUN / "script.log"
+    path = _INIT_SCRIPTS_FOLDER / name
+    output = RUN / "script.log"
     suffix = path.suffix.lower()
     with path.open("rb") as script, output.open("wb") as file:
         options = {"cwd": _INIT_SCRIPTS_FOLDER, "stdout": file, "stderr": file}
@@ -144,8 +147,13 @@ def _socat_tls_options(settings: Settings) -> str:
 
 def serve_datadir(settings: Settings, processes: Processes) -> subprocess.Popen[bytes] | None:
     """Serve the new datadir to the other members, so that none needs a state transfer. Return the serving process."""
-    archive, output = ROOT / "tmp" / "copy.tar", RUN / "copy.log"
-    files = [each for each in sorted(os.listdir(DATA)) if not each.endswith(("galera.cache", "gvwstate.dat", "_upgrade_info"))]  # fmt: skip
+    archive = ROOT / "tmp" / "copy.tar"
+    output = RUN / "copy.log"
+    files = [
+        each
+        for each in sorted(os.listdir(DATA))
+        if not each.endswith(("galera.cache", "gvwstate.dat", "_upgrade_info"))
+    ]
     # Nearly all of the datadir's 145 MB are zeros. cp makes the files sparse, and tar skips the holes.
     copy = ROOT / "tmp" / "copy"
     datadir.remove(copy)

@@ -32,17 +32,24 @@ class ClockCheck:
     """Compares the members' clocks periodically, and also when the membership changes or the local clock is set."""
 
     def __init__(self, addresses: Callable[[], Iterable[str]]) -> None:
-        self._addresses, self._compared_with = addresses, set[str]()
-        self._due, self._offset, self._trusted = 0.0, 0.0, False
+        self._addresses = addresses
+        self._compared_with = set[str]()
+        self._due = 0.0
+        self._offset = 0.0
+        self._trusted = False
 
     def is_trusted(self) -> bool:
         """Tell whether this clock agrees with the majority of the members that respond."""
-        began, now, addresses = time.time(), time.monotonic(), set(filter(None, self._addresses()))
+        began = time.time()
+        now = time.monotonic()
+        addresses = set(filter(None, self._addresses()))
         if now >= self._due or abs(began - now - self._offset) > 0.5 or addresses != self._compared_with:
             others = []
             for answer in peers.fetch(addresses).values():
                 with contextlib.suppress(ValueError, KeyError, TypeError, RecursionError):
                     others.append(float(json.loads(answer.partition(b"\r\n\r\n")[2])["clock"]))
             self._trusted = agrees_with_majority(began, time.time(), others)
-            self._due, self._offset, self._compared_with = now + _INTERVAL_S, began - now, addresses
+            self._due = now + _INTERVAL_S
+            self._offset = began - now
+            self._compared_with = addresses
         return self._trusted

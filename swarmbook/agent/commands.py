@@ -96,7 +96,8 @@ def status() -> None:
             value = variables.get(name, "")
             facts[key] = int(value) if value.removeprefix("-").isdecimal() and value != _INDEX_OUTSIDE_GROUP else None
         facts |= {key: variables.get(f"wsrep_{key}") == "ON" for key in ("ready", "connected")}
-        started, paused = time.monotonic_ns(), None
+        started = time.monotonic_ns()
+        paused = None
         if "--flow" in sys.argv and facts["ready"]:
             time.sleep(0.5)
             paused_ns = int(_variables(timeout_s).get(_PAUSED_VARIABLE, 0)) - int(variables.get(_PAUSED_VARIABLE, 0))

@@ -64,7 +64,8 @@ class Index:
 
     def add(self, history: str, number: int, began: float, ended: float, keep_s: int) -> None:
         """Record one sample, and delete expired files when a new file begins."""
-        file, first = self.folder / f"{history}.{int(ended) // _HOUR_S}", math.ceil(ended)
+        file = self.folder / f"{history}.{int(ended) // _HOUR_S}"
+        first = math.ceil(ended)
         if file != self._file:
             for old in self.folder.glob("*.*"):
                 if old.stat().st_mtime < ended - (keep_s or _DEFAULT_RETENTION_S):
@@ -73,7 +74,9 @@ class Index:
         try:
             if (file, number) != (self._file, self._number):
                 self._offset = os.fstat(descriptor).st_size // _LINE_WIDTH * _LINE_WIDTH
-                self._file, self._number, self._first = file, number, first
+                self._file = file
+                self._number = number
+                self._first = first
             line = f"{self._first} {int(began) + 1} {number}".ljust(_LINE_WIDTH - 1) + "\n"
             os.pwrite(descriptor, line.encode(), self._offset)
         finally:
@@ -93,12 +96,15 @@ def sample(server: Client, index: Index, clock_is_trusted: Callable[[], bool] = 
                 return False
             for gtid in gtids.split(","):
                 if gtid.startswith(f"{domain}-") and clock_is_trusted():
-                    index.add(history, int(gtid.rpartition("-")[2]), began, ended, int(keep_s))
+                    index.add(
+                        history, number=int(gtid.rpartition("-")[2]), began=began, ended=ended, keep_s=int(keep_s)
+                    )
     return True
 
 
 def _record_forever(clock_is_trusted: Callable[[], bool]) -> None:
-    server, index = Client(), Index(FOLDER)
+    server = Client()
+    index = Index(FOLDER)
     while True:
         time.sleep((_SAMPLE_OFFSET_S - time.time()) % 1)
         # If the server is unresponsive or the disk is full, rely on the other members' samples for this second.

@@ -31,7 +31,8 @@ from pathlib import Path
 from typing import Any
 
 #: These files are read for each new connection, so that Consul's CA can be replaced without restarting the member.
-_CA_FILE, _TOKEN_FILE = Path("/etc/swarmbook/consul-ca/consul-ca.pem"), Path("/run/secrets/consul_token")
+_CA_FILE = Path("/etc/swarmbook/consul-ca/consul-ca.pem")
+_TOKEN_FILE = Path("/run/secrets/consul_token")
 #: Describes the startup step that must finish before the member serves.
 _STARTING_FILE = Path("/run/galera/starting")
 _AGENT_ADDRESS = ("127.0.0.1", 9200)
@@ -74,9 +75,11 @@ def checks(report: Mapping[str, Any], last_fresh: Mapping[str, Any], starting: s
             service's check, but never in the writer and reader checks.
         starting: The pending startup step, or empty if there is none.
     """
-    status, note = "critical", "the server does not respond (starting, joining, or down)"
+    status = "critical"
+    note = "the server does not respond (starting, joining, or down)"
     if known := report if report.get("fresh") else last_fresh:
-        state, primary = known["state"], known["primary"]
+        state = known["state"]
+        primary = known["primary"]
         note = f"{state}, {'Primary' if primary else 'not Primary'}, cluster size {known['members']}"
         if starting:
             note = f"{starting}; {note}"
@@ -152,7 +155,8 @@ class Registration:
     """
 
     def __init__(self, put: Callable[[str, Mapping[str, Any]], str], environment: Mapping[str, str]) -> None:
-        self._put, self._environment = put, environment
+        self._put = put
+        self._environment = environment
         self._sent: dict[str, tuple[Check | None, float]] = {}
         self._last_error: str | None = None
         self._last_logged = ""
@@ -160,7 +164,8 @@ class Registration:
     def update(self, current: list[Check], now: float) -> None:
         """Send the checks that have changed or have used a third of their TTL. ``now`` is monotonic time."""
         # Mark a role as critical if the agent no longer reports it, for example because the agent is unresponsive.
-        lost = [Check(role, "critical") for role in self._sent if role not in {check.role for check in current}]
+        current_roles = {check.role for check in current}
+        lost = [Check(role, "critical") for role in self._sent if role not in current_roles]
         for check in (*current, *lost):
             previous, sent_at = self._sent.get(check.role, (None, float("-inf")))
             if check == previous and now - sent_at < check.ttl_s / 3:
@@ -245,14 +250,17 @@ def main() -> None:
         signal.signal(number, lambda *_: stop.set())
     consul = Consul(os.environ["CONSUL_ADDR"])
     registration = Registration(consul.put, os.environ)
-    last_fresh, last_fresh_at = dict[str, Any](), float("-inf")
+    last_fresh = dict[str, Any]()
+    last_fresh_at = float("-inf")
     while not stop.wait(_POLL_INTERVAL_S):
-        report, now = _fetch_status(os.environ["GALERA_CLUSTER"]), time.monotonic()
+        report = _fetch_status(os.environ["GALERA_CLUSTER"])
+        now = time.monotonic()
         starting = ""
         with contextlib.suppress(OSError):
             starting = _STARTING_FILE.read_text("utf-8").strip()
         if report.get("fresh"):
-            last_fresh, last_fresh_at = report, now
+            last_fresh = report
+            last_fresh_at = now
         registration.update(checks(report, last_fresh if now - last_fresh_at < _STALE_GRACE_S else {}, starting), now)
     registration.deregister()
 

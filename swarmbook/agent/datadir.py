@@ -213,7 +213,9 @@ def move_aside() -> None:
     """
     if not (DATA / "ibdata1").exists():  # an earlier attempt to join has already moved the datadir
         return
-    used = sum(os.lstat(f"{folder}/{name}").st_blocks * 512 for folder, _, names in os.walk(DATA) for name in names)
+    used = 0
+    for folder, _, names in os.walk(DATA):
+        used += sum(os.lstat(f"{folder}/{name}").st_blocks * 512 for name in names)
     disk = os.statvfs(DATA)
     problem = "this member's data may hold transactions that the cluster lacks"
     if disk.f_bavail * disk.f_frsize < used * 1.1:
@@ -276,7 +278,8 @@ def needs_upgrade() -> bool:
     if not has_data():
         record_series()
     # Earlier images did not record the series, and all of them had MariaDB 11.8.
-    previous, current = read(_SERIES_FILE).strip() or "11.8", image_series()
+    previous = read(_SERIES_FILE).strip() or "11.8"
+    current = image_series()
     if [int(part) for part in previous.split(".")] > [int(part) for part in current.split(".")]:
         raise StartFailed(
             f"MariaDB {current} cannot open the data of MariaDB {previous}. Set mariadb_version to {previous} again"

@@ -149,7 +149,12 @@ def decide(observation: Observation, memory: ElectionState, now: float) -> Decis
 
 
 def _decide_as_writer(observation: Observation, row: ElectionRow, memory: ElectionState, now: float) -> Decision:
-    unsynced_since = None if observation.synced else memory.unsynced_since if memory.unsynced_since is not None else now
+    if observation.synced:
+        unsynced_since = None
+    elif memory.unsynced_since is not None:
+        unsynced_since = memory.unsynced_since
+    else:
+        unsynced_since = now
     memory = replace(
         memory, unsynced_since=unsynced_since, fence_blocked=memory.fence_blocked and not observation.synced
     )

@@ -55,7 +55,8 @@ class ElectionClient:
     """Runs the election's statements for the member ``name``. Only the control loop uses it."""
 
     def __init__(self, server: Client, name: str) -> None:
-        self._server, self._name = server, name
+        self._server = server
+        self._name = name
         self._causal_view = ""  # the last view in which the election row was read with wsrep_sync_wait
 
     def require_causal_read(self) -> None:

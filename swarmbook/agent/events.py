@@ -93,7 +93,8 @@ class Events:
     """Manages scheduled events on the writer, over a separate connection."""
 
     def __init__(self, log: Callable[[str], None]) -> None:
-        self._server, self._log = Client(), log
+        self._server = Client()
+        self._log = log
         self._restored = False
 
     def _query(self, *statements: str) -> list[list[str]]:

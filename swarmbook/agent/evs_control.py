@@ -22,7 +22,9 @@ class TimeoutControl:
     """Keeps the local server's EVS timeouts up to date. Only the control loop uses it."""
 
     def __init__(self, server: Client, network: str) -> None:
-        self._server, self._policy, self._links = server, TimeoutPolicy(network), Links()
+        self._server = server
+        self._policy = TimeoutPolicy(network)
+        self._links = Links()
         self._peers: list[str] = []
 
     def link_closed(self) -> bool:
@@ -31,9 +33,14 @@ class TimeoutControl:
 
     def update(self, poll: Poll) -> None:
         """Apply the timeouts that the policy calls for, if they have changed."""
-        now, self._peers = time.monotonic(), poll.peers
+        now = time.monotonic()
+        self._peers = poll.peers
         timeouts = self._policy.next_timeouts(
-            poll.view_id, poll.primary and poll.synced, now, len(poll.view), self._links.any_closed(self._peers)
+            poll.view_id,
+            synced=poll.primary and poll.synced,
+            now=now,
+            members=len(poll.view),
+            broken=self._links.any_closed(self._peers),
         )
         if timeouts is None:
             return

@@ -53,7 +53,7 @@ TIMEOUTS_AFTER_DISCONNECT = SHORT_TIMEOUTS["fast"]
 #: The largest group that uses short timeouts.
 MAX_SMALL_GROUP_SIZE = 7
 #: The timeouts that are always used for a group with more than MAX_SMALL_GROUP_SIZE members.
-LARGE_GROUP_TIMEOUTS = Timeouts(10.0, 30.0, 3.0, 1.0, 30.0)
+LARGE_GROUP_TIMEOUTS = Timeouts(suspect_s=10.0, inactive_s=30.0, keepalive_s=3.0, join_retrans_s=1.0, install_s=30.0)
 #: Seconds without a change after which the group counts as stable.
 GROUP_STABLE_AFTER_S = 10.0
 
@@ -88,12 +88,18 @@ class TimeoutPolicy:
         # On a failing link, only some members would shorten their timeouts. They would then disagree on whether to evict
         # its member, and Galera would split the whole group.
         if view != self._view or not synced or (broken and not self.is_short):
-            self._view, self._stable_since = view, now
+            self._view = view
+            self._stable_since = now
         settled = now - self._stable_since >= GROUP_STABLE_AFTER_S
         # A partitioned large group keeps its timeouts, so that the partitions can merge again.
         large = members > MAX_SMALL_GROUP_SIZE or (self._applied == LARGE_GROUP_TIMEOUTS and not synced)
         short = TIMEOUTS_AFTER_DISCONNECT if broken else self._short
-        desired = LARGE_GROUP_TIMEOUTS if large else short if settled else LONG_TIMEOUTS
+        if large:
+            desired = LARGE_GROUP_TIMEOUTS
+        elif settled:
+            desired = short
+        else:
+            desired = LONG_TIMEOUTS
         return desired if desired != self._applied else None
 
     def record_applied(self, timeouts: Timeouts) -> None:

@@ -9,7 +9,8 @@ from swarmbook.agent.paths import ROOT
 #: The prefix of an external server's name in ``swarmbook.following``. Cluster names contain no dot, so an external
 #: server cannot be mistaken for a cluster.
 PREFIX = "external.server/"
-LOGIN_FILE, CA_FILE = ROOT / "source.json", ROOT / "source-ca.pem"
+LOGIN_FILE = ROOT / "source.json"
+CA_FILE = ROOT / "source-ca.pem"
 #: The name of a GET_LOCK() lock. While a session holds this lock, the agent does not control the replica.
 REPLICA_CONTROL_LOCK = "swarmbook.replica"
 
@@ -24,7 +25,8 @@ def login_options() -> tuple[str, str]:
     Raises:
         OSError: This member has no login.
     """
-    login, verify = json.loads(LOGIN_FILE.read_text("utf-8")), bool(CA_FILE.read_text("ascii"))
+    login = json.loads(LOGIN_FILE.read_text("utf-8"))
+    verify = bool(CA_FILE.read_text("ascii"))
     return (
         f"SET SESSION sql_mode = '', GLOBAL replicate_wild_do_table = {_literal(login['tables'])};",
         f"MASTER_USER = {_literal(login['user'])}, MASTER_PASSWORD = {_literal(login['password'])}, "

@@ -86,7 +86,8 @@ def _kill_sessions(server: Client, selection: str) -> None:
 @contextlib.contextmanager
 def _kill_blockers() -> Iterator[None]:
     """Keep killing the sessions that could block the read lock, from a thread with its own connection."""
-    finished, client = threading.Event(), Client()
+    finished = threading.Event()
+    client = Client()
 
     def kill_until_finished() -> None:
         with contextlib.suppress(ServerError):

@@ -26,7 +26,8 @@ class FlowControl:
     """
 
     def __init__(self, server: Client, saved: Path = _SAVED_SETTINGS_FILE) -> None:
-        self._server, self._saved = server, saved
+        self._server = server
+        self._saved = saved
 
     @property
     def suspended(self) -> bool:

@@ -108,9 +108,11 @@ def choose_bootstrap_member(members: Mapping[str, DatadirState | None]) -> Boots
     sound = [name for name in positions if reported[name].condition is DatadirCondition.SOUND]
     # Find the cluster UUIDs that a forced recovery has replaced. An operator has already accepted the loss of any
     # commits made under those UUIDs after the fork.
-    replaced = {
-        position.uuid for name in sound for position, _ in reported[name].forks if position.uuid != positions[name].uuid
-    }
+    replaced = set()
+    for name in sound:
+        for position, _ in reported[name].forks:
+            if position.uuid != positions[name].uuid:
+                replaced.add(position.uuid)
     current = {name: position for name, position in positions.items() if position.uuid not in replaced}
     best = max((name for name in sound if name in current), key=lambda name: current[name].seqno, default="")
     if len(uuids := sorted({position.uuid for position in current.values()})) > 1:

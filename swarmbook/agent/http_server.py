@@ -87,7 +87,9 @@ class Server:
     def __init__(
         self, answer: Callable[[str, str], tuple[int, str]], pollers: Pollers, may_delay: Callable[[str], bool]
     ) -> None:
-        self._answer, self._pollers, self._may_delay = answer, pollers, may_delay
+        self._answer = answer
+        self._pollers = pollers
+        self._may_delay = may_delay
         self._held: deque[_Request] = deque()
         self._changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
 
@@ -117,7 +119,13 @@ class Server:
             return
         parts = head.split(b"\r\n", 1)[0].split()
         path = parts[1].decode("ascii", "replace") if len(parts) > 1 else ""
-        request = _Request(connection, address, path, parse_cluster_header(head), time.monotonic() + LONG_POLL_S)
+        request = _Request(
+            connection=connection,
+            address=address,
+            path=path,
+            cluster=parse_cluster_header(head),
+            due=time.monotonic() + LONG_POLL_S,
+        )
         if request.cluster and len(self._held) < _MAX_DELAYED_RESPONSES and self._may_delay(path):
             self._held.append(request)
         else:

@@ -29,7 +29,8 @@ class Links:
     """Tracks the server's connections to the other members. ``pid`` is the server's PID file."""
 
     def __init__(self, pid: Path = PID_FILE, proc: Path = Path("/proc")) -> None:
-        self._pid, self._proc = pid, proc
+        self._pid = pid
+        self._proc = proc
         self._others: Collection[str] = ()
         self._ever_connected: frozenset[str] = frozenset()
         self._sockets: dict[str, str] = {}
@@ -51,7 +52,8 @@ class Links:
                 self._sockets = dict(
                     self._descriptors({connections[each] for each in self._ever_connected & connections.keys()})
                 )
-                self._others, self._broken = others, not self._ever_connected <= connections.keys()
+                self._others = others
+                self._broken = not self._ever_connected <= connections.keys()
         return self._broken
 
     def _descriptors(self, sockets: Collection[str]) -> Iterable[tuple[str, str]]:

@@ -59,17 +59,17 @@ def read_report(address: str, answer: bytes) -> Report | None:
         elif body["fresh"] is True and body.get("component") == "non-Primary":
             state = State.NON_PRIMARY
         return Report(
-            _validated_name(body["member"]),
-            state,
-            _validated_uuid(startup.get("ticket", "")),
-            tuple(map(_validated_name, startup.get("members", ()))),
-            DatadirState(
+            name=_validated_name(body["member"]),
+            state=state,
+            ticket=_validated_uuid(startup.get("ticket", "")),
+            members=tuple(map(_validated_name, startup.get("members", ()))),
+            data=DatadirState(
                 DatadirCondition(startup.get("condition", "none")),
                 read_position(startup.get("position", "")),
                 read_forks(body.get("forks", ())),
             ),
-            _validated_uuid((state is State.PRIMARY and body.get("history")) or startup.get("history", "")),
-            tuple((_validated_name(name), _validated_uuid(ticket)) for name, ticket in startup.get("view", ())),
+            history=_validated_uuid((state is State.PRIMARY and body.get("history")) or startup.get("history", "")),
+            view=tuple((_validated_name(name), _validated_uuid(ticket)) for name, ticket in startup.get("view", ())),
             changing=body.get("changing") is True,
             synced=body.get("reader") is True,
             writer=bool(body.get("writer") or body.get("leaving")),
@@ -110,13 +110,15 @@ def resolve(name: str, subnet: str) -> list[str]:
 
 def fetch(addresses: Iterable[str]) -> dict[str, bytes]:
     """Query the agents at these addresses concurrently, and return the bytes received from each before the timeout."""
-    deadline, answers = time.monotonic() + TIMEOUT_S, dict.fromkeys(addresses, b"")
+    deadline = time.monotonic() + TIMEOUT_S
+    answers = dict.fromkeys(addresses, b"")
     with contextlib.ExitStack() as stack:
         names = {stack.enter_context(socket.socket()): address for address in answers}
         for connection, address in names.items():
             connection.setblocking(False)
             connection.connect_ex((address, PORT))
-        connecting, reading = set(names), set[socket.socket]()
+        connecting = set(names)
+        reading = set[socket.socket]()
         while (connecting or reading) and (left_s := deadline - time.monotonic()) > 0:
             readable, writable, _ = select.select(reading, connecting, [], left_s)
             connecting.difference_update(writable)

@@ -38,8 +38,12 @@ class Publisher:
     def __init__(
         self, cluster: str, name: str, network: str, stop: threading.Event, progress: Callable[[], Progress]
     ) -> None:
-        self._cluster, self._name, self._network, self._stop = cluster, name, network, stop
-        self._status, self._progress = Status(), progress
+        self._cluster = cluster
+        self._name = name
+        self._network = network
+        self._stop = stop
+        self._status = Status()
+        self._progress = progress
         # During a handover, the control loop does not poll. This flag keeps the status from expiring meanwhile.
         self.handing_over = False
         self.last_change = time.monotonic()
@@ -86,20 +90,45 @@ class Publisher:
         if path == "/":
             report = own_report()
             body = {
-                "member": self._name, "writer": writer == 200, "reader": reader == 200, "leaving": writer == 404, "read_only": status.read_only,
-                "state": status.state, "primary": status.primary, "members": status.members, "term": status.term, "writer_is": status.writer_name, "asked": status.asked, "fresh": fresh, "why": status.why,
-                "reads": reads == 200, "full": status.full, "changing": status.changing, "standby": status.standby() if status.follows else None,
-                "blocked_by": status.blocked_by, "component": status.component, "history": status.history, "forks": report.pop("forks", []), "startup": report,
-                "progress": vars(self._progress()), "clock": time.time(),
+                "member": self._name,
+                "writer": writer == 200,
+                "reader": reader == 200,
+                "leaving": writer == 404,
+                "read_only": status.read_only,
+                "state": status.state,
+                "primary": status.primary,
+                "members": status.members,
+                "term": status.term,
+                "writer_is": status.writer_name,
+                "asked": status.asked,
+                "fresh": fresh,
+                "why": status.why,
+                "reads": reads == 200,
+                "full": status.full,
+                "changing": status.changing,
+                "standby": status.standby() if status.follows else None,
+                "blocked_by": status.blocked_by,
+                "component": status.component,
+                "history": status.history,
+                "forks": report.pop("forks", []),
+                "startup": report,
+                "progress": vars(self._progress()),
+                "clock": time.time(),
                 # Keep this key: without it, members of release 0.1.0 ignore the response's "forks".
                 "view": None,
-            }  # fmt: skip
+            }
             return 200, json.dumps(body)
         if path == "/wake":
             self.wake()
             return 200, status.state
         if path == "/metrics":
-            gauges = metrics(status, writer == 200, reader == 200, fresh, own_report().get("waits_for", ()))
+            gauges = metrics(
+                status,
+                writer=writer == 200,
+                reader=reader == 200,
+                fresh=fresh,
+                waits_for=own_report().get("waits_for", ()),
+            )
             # A member outside the primary component does not know the other members' current addresses.
             outages = self.peer_outages.metrics() if fresh and status.primary else []
             return 200, "\n".join([stall_metric(self._progress()), *outages, gauges])

@@ -90,7 +90,11 @@ class Replica:
             return "diverged"
         if self.receives and self.applies:
             return "runs"
-        return "connects" if self.applies and not self.error else "stopped" if not self.applies else "no source"
+        if not self.applies:
+            return "stopped"
+        if self.error:
+            return "no source"
+        return "connects"
 
 
 def parse_source_row(row: list[str]) -> ReplicationSource | None:
@@ -105,20 +109,22 @@ def parse_source_row(row: list[str]) -> ReplicationSource | None:
 
 def parse_replica_status(output: str) -> Replica | None:
     """Parse ``SHOW SLAVE STATUS\\G``, or return None if no replica is configured."""
-    fields = {
-        key.strip(): value.strip() for key, sep, value in (line.partition(":") for line in output.splitlines()) if sep
-    }
+    fields = {}
+    for line in output.splitlines():
+        key, separator, value = line.partition(":")
+        if separator:
+            fields[key.strip()] = value.strip()
     if "Slave_IO_Running" not in fields:
         return None
     seconds = fields.get("Seconds_Behind_Master", "")
     port = fields.get("Master_Port", "")
     return Replica(
-        fields["Slave_IO_Running"] == "Yes",
-        fields.get("Slave_SQL_Running") == "Yes",
-        (fields.get("Master_Host", ""), int(port) if port.isdigit() else 0),
-        int(seconds) if seconds.isdigit() else None,
-        ",".join(each[0] for each in _GTID.finditer(fields.get("Gtid_IO_Pos", ""))),
-        (fields.get("Last_SQL_Error") or fields.get("Last_IO_Error") or "")[:300],
+        receives=fields["Slave_IO_Running"] == "Yes",
+        applies=fields.get("Slave_SQL_Running") == "Yes",
+        host=(fields.get("Master_Host", ""), int(port) if port.isdigit() else 0),
+        seconds=int(seconds) if seconds.isdigit() else None,
+        received=",".join(each[0] for each in _GTID.finditer(fields.get("Gtid_IO_Pos", ""))),
+        error=(fields.get("Last_SQL_Error") or fields.get("Last_IO_Error") or "")[:300],
     )
 
 
@@ -152,16 +158,15 @@ class ReplicaControl:
         status: Callable[[], str] | None = None,
         query_source: Callable[[str, int, str], Callable[[], str | None]] | None = None,
     ) -> None:
-        self._query, self._log, self._status, self._query_source = (
-            query,
-            log,
-            status or _show_replica_status,
-            query_source or _query_source,
-        )
+        self._query = query
+        self._log = log
+        self._status = status or _show_replica_status
+        self._query_source = query_source or _query_source
         self._last_poll = self._last_attempt = float("-inf")
         self._attempts = 0
         self._pending: tuple[tuple[str, int], Callable[[], str | None]] | None = None
-        self._error, self._diverged = "", False
+        self._error = ""
+        self._diverged = False
         self.replica: Replica | None = None
         self._running = self._connected = False
 
@@ -180,13 +185,15 @@ class ReplicaControl:
             self.stop()
             return
         if self._pending is not None and (output := self._pending[1]()) is not None:
-            address, self._pending = self._pending[0], None
+            address = self._pending[0]
+            self._pending = None
             if now - self._last_attempt < RETRY_S and self._check_source(following, address, output):
                 self._start(following, address)
         if now - self._last_poll < POLL_INTERVAL_S:
             return
         # After a long pause between polls, the replica may have reconnected without the agent noticing.
-        observed_recently, self._last_poll = now - self._last_poll < RETRY_S, now
+        observed_recently = now - self._last_poll < RETRY_S
+        self._last_poll = now
         replica = parse_replica_status(self._status())
         self.replica = (
             replace(replica or Replica(), error=self._error, diverged=self._diverged) if self._error else replica
@@ -200,13 +207,17 @@ class ReplicaControl:
             and replica.applies
             and replica.host in following.hosts
         ):
-            self._last_attempt, self._connected, self._running = now, True, True
+            self._last_attempt = now
+            self._connected = True
+            self._running = True
         elif now - self._last_attempt >= RETRY_S or (self._connected and replica is not None):
             # Stop the I/O thread, which would otherwise reconnect before the source's cluster UUID is checked. The SQL
             # thread still applies the events that were received.
             self._query("STOP SLAVE IO_THREAD;", timeout_s=20.0)
             address = following.hosts[self._attempts % len(following.hosts)]
-            self._running, self._connected, self._last_attempt = True, False, now
+            self._running = True
+            self._connected = False
+            self._last_attempt = now
             self._attempts += 1
             # An external source may have no cluster UUID, so skip that check.
             if following.is_external:
@@ -264,7 +275,7 @@ class ReplicaControl:
             "SELECT 'own', @@wsrep_gtid_domain_id;",
         )
         values = {each[0]: each[1:] for each in rows if each}
-        known = highest_gtids(*(each for key in ("pos", "kept") for each in values.get(key, ()))).split(",")
+        known = highest_gtids(*values.get("pos", ()), *values.get("kept", ())).split(",")
         # Advance the recorded start position, but not in this cluster's own GTID domain: the source rejects a GTID that
         # it does not have. Also skip the members' local domains, whose transactions were never replicated.
         domains = {each.partition("-")[0] for each in following.start.split(",")} - set(values.get("own", ()))
@@ -296,8 +307,11 @@ class ReplicaControl:
             return
         self._query("STOP SLAVE;", "RESET SLAVE ALL;", timeout_s=20.0)
         self._log("stopped replication on this member")
-        self._running, self.replica, self._pending = False, None, None
-        self._error, self._diverged = "", False
+        self._running = False
+        self.replica = None
+        self._pending = None
+        self._error = ""
+        self._diverged = False
         self._last_poll = self._last_attempt = float("-inf")
 
 

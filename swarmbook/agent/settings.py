@@ -28,7 +28,7 @@ _VARIABLES = {
     "GALERA_JOIN_TIMEOUT": ("[0-9]+", "300"),
     "GALERA_FOUNDING": (".*", ""),
 }
-_WAN_TIMEOUTS = Timeouts(30.0, 60.0, 3.0, 1.0, 60.0)
+_WAN_TIMEOUTS = Timeouts(suspect_s=30.0, inactive_s=60.0, keepalive_s=3.0, join_retrans_s=1.0, install_s=60.0)
 #: A copy of the operator's settings, which the state transfer scripts can read as the user mysql.
 _CUSTOM_CONFIG = RUN / "galera.cnf"
 
@@ -154,13 +154,11 @@ class Settings:
 
     def timeouts(self, size: int) -> Timeouts:
         """Return the group timeouts with which a server starts. The agent shortens them once the group is settled."""
-        return (
-            _WAN_TIMEOUTS
-            if self.network == "wan"
-            else LARGE_GROUP_TIMEOUTS
-            if size > MAX_SMALL_GROUP_SIZE
-            else LONG_TIMEOUTS
-        )
+        if self.network == "wan":
+            return _WAN_TIMEOUTS
+        if size > MAX_SMALL_GROUP_SIZE:
+            return LARGE_GROUP_TIMEOUTS
+        return LONG_TIMEOUTS
 
     def configuration(self, peers: str, size: int, extra_lines: Sequence[str] = (), socket: Path = SOCKET) -> str:
         """Return the server's configuration.
@@ -227,15 +225,29 @@ def read_settings(environment: Mapping[str, str], tls: Path) -> Settings:
     for name, (pattern, _) in _VARIABLES.items():
         if not re.fullmatch(pattern, values[name]):
             raise StartFailed(f"{name} must match {pattern}, but is {values[name]!r}")
-    cluster, member, peers, subnet, database, user, network, gcache_mb, timeout_s, bootstrap_token = values.values()
+    subnet = values["GALERA_SUBNET"]
     address = re.search(r" inet ([0-9.]+)", _output("ip", "-4", "-o", "addr", "show", "to", subnet))
     if not address:
         raise StartFailed(f"this container has no address in GALERA_SUBNET {subnet}")
     custom_config = SETTINGS.read_text("utf-8") if SETTINGS.exists() else ""
     # Debian 12's socat treats connect-timeout on a listener as an error.
     limit = "tcp-syncnt=1" if "socat version 1.7." in _output("socat", "-V") else "connect-timeout=1"
-    numbers = int(gcache_mb), int(timeout_s)
-    return Settings(cluster, member, peers, subnet, database, user, network, *numbers, bootstrap_token, address[1], tls, custom_config, limit)  # fmt: skip
+    return Settings(
+        cluster=values["GALERA_CLUSTER"],
+        member=values["GALERA_MEMBER"],
+        peers=values["GALERA_PEERS"],
+        subnet=subnet,
+        database=values["GALERA_DATABASE"],
+        user=values["GALERA_USER"],
+        network=values["GALERA_NETWORK"],
+        gcache_mb=int(values["GALERA_GCACHE_MB"]),
+        timeout_s=int(values["GALERA_JOIN_TIMEOUT"]),
+        bootstrap_token=values["GALERA_FOUNDING"],
+        address=address[1],
+        tls=tls,
+        custom_config=custom_config,
+        connect_limit=limit,
+    )
 
 
 def write_private(path: Path, text: str) -> None:

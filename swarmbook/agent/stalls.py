@@ -10,8 +10,10 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-FULL_DISK, HUNG_DISK = "its data disk is full or read-only", "its data disk does not respond"
-HUNG_SERVER, HUNG_SUPERVISOR = "its server does not respond", "its supervisor does not respond"
+FULL_DISK = "its data disk is full or read-only"
+HUNG_DISK = "its data disk does not respond"
+HUNG_SERVER = "its server does not respond"
+HUNG_SUPERVISOR = "its supervisor does not respond"
 HUNG_COMMIT = "its server does not finish a commit that the other members have applied"
 #: Seconds for which a fault must last before the member leaves. Eviction and election take up to 6 s more.
 LEAVE_AFTER_S = {FULL_DISK: 4.0, HUNG_DISK: 5.0, HUNG_SERVER: 6.0, HUNG_COMMIT: 7.0, HUNG_SUPERVISOR: 60.0}

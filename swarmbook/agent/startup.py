@@ -174,6 +174,7 @@ def _other_reports(me: Report, peers: Sequence[Report]) -> dict[str, Report | No
     reports = {peer.name: peer for peer in peers if peer.ticket}
     others: dict[str, Report | None] = {}
     names = list(me.members)
+    # The list grows during the loop, so that the members named in each report are visited too.
     for name in names:
         if name != me.name and name not in others:
             report = others[name] = reports.get(name)
@@ -201,7 +202,8 @@ def _join(me: Report, serving: tuple[Report, ...]) -> Decision:
 
 
 def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders: StartupOrders) -> Decision:
-    usable, unsafe = me.data.condition is not DatadirCondition.NONE, me.data.condition is DatadirCondition.UNSAFE
+    usable = me.data.condition is not DatadirCondition.NONE
+    unsafe = me.data.condition is DatadirCondition.UNSAFE
     if usable and (position := orders.chosen) is not None and position == me.data.position:
         # Drop the forks beyond this member's position. The member may have copied those forks from the cluster when it
         # began to join.
@@ -219,7 +221,7 @@ def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders
     reported = tuple(peer for peer in others.values() if peer)
     for peer in reported:
         if peer.state is State.RESUMING and (me.name, me.ticket) in peer.view:
-            return _resume(me, reported, peer.view, peer.history, peer.data.forks)
+            return _resume(me, peers=reported, view=peer.view, history=peer.history, forks=peer.data.forks)
     waiting = {each.name: each for each in (me, *reported) if each.state is State.WAITING}
     choice = choose_bootstrap_member(
         {name: waiting[name].data if name in waiting else None for name in sorted([me.name, *others])}
@@ -228,7 +230,7 @@ def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders
         best = waiting[choice.best].data
         assert best.position is not None
         view = tuple(sorted((name, each.ticket) for name, each in waiting.items()))
-        return _resume(me, reported, view, best.position.uuid, best.forks)
+        return _resume(me, peers=reported, view=view, history=best.position.uuid, forks=best.forks)
     if orders.created_database and usable:
         return Decision(Action.BOOTSTRAP, f"the database is new, and {choice.obstacles[0]}", _GRACE_S)
     if choice.missing:
@@ -239,7 +241,8 @@ def _decide_after_outage(me: Report, others: Mapping[str, Report | None], orders
 
 
 def _resume(me: Report, peers: tuple[Report, ...], view: View, history: str, forks: tuple[Fork, ...]) -> Decision:
-    why, set_aside = f"all {len(view)} members have reported", diverged(me.data, history, forks)
+    why = f"all {len(view)} members have reported"
+    set_aside = diverged(me.data, history, forks)
     return Decision(Action.RESUME, why, peers=peers, view=view, history=history, forks=forks, set_aside=set_aside)
 
 
@@ -268,5 +271,10 @@ def _decide_restart(
         return Decision()
     # Skip the grace period if any member is stopped, because Galera cannot merge a stopped member with the running
     # ones.
-    after_s = _STUCK_AFTER_S if me.state is State.JOINING else 0.0 if State.WAITING in states else _GRACE_S
+    if me.state is State.JOINING:
+        after_s = _STUCK_AFTER_S
+    elif State.WAITING in states:
+        after_s = 0.0
+    else:
+        after_s = _GRACE_S
     return Decision(Action.RESTART, "all members have answered, and none is primary", after_s)

@@ -44,15 +44,28 @@ class Status:
         if self.replica is None:
             return {"of": self.follows}
         replica = self.replica
-        return {"of": self.follows, "state": replica.state, "seconds": replica.seconds, "received": replica.received, "error": replica.error}  # fmt: skip
+        return {
+            "of": self.follows,
+            "state": replica.state,
+            "seconds": replica.seconds,
+            "received": replica.received,
+            "error": replica.error,
+        }
 
 
 def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: Sequence[str] = ()) -> str:
     """Return the status as Prometheus metrics. A stale status reports no role and no primary component."""
     gauges = {
-        "writer": writer, "synced": reader, "primary": fresh and status.primary, "open": fresh and not status.read_only, "term": status.term, "fresh": fresh,
-        "diverged_datadirs": len(list(ROOT.glob("forked-*"))), "evicted": EVICTED_MARKER.exists(), "connections_exhausted": fresh and status.full,
-    }  # fmt: skip
+        "writer": writer,
+        "synced": reader,
+        "primary": fresh and status.primary,
+        "open": fresh and not status.read_only,
+        "term": status.term,
+        "fresh": fresh,
+        "diverged_datadirs": len(list(ROOT.glob("forked-*"))),
+        "evicted": EVICTED_MARKER.exists(),
+        "connections_exhausted": fresh and status.full,
+    }
     if fresh and status.follows:
         gauges["follows"] = True
     if fresh and status.replica is not None:
@@ -72,5 +85,6 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
 
 def stall_metric(progress: Progress) -> str:
     """Return the time for which the member has held up commits, labelled with the cause."""
-    name, cause = "swarmbook_member_stalled_seconds", re.sub(r"[^\w ,.-]", "?", progress.cause)
+    name = "swarmbook_member_stalled_seconds"
+    cause = re.sub(r"[^\w ,.-]", "?", progress.cause)
     return f'# TYPE {name} gauge\n{name}{{cause="{cause}"}} {progress.stalled_s:.0f}'

@@ -40,7 +40,8 @@ _DISK_FULL_MESSAGE = "No space left on the data disk, or the disk is read-only"
 
 def _new_uuid() -> str:
     """Return a time-based UUID in Galera's format. The image's Python has no ``uuid`` module."""
-    clock, rest = f"{time.time_ns() // 100 + 0x01B21DD213814000:015x}", os.urandom(8).hex()
+    clock = f"{time.time_ns() // 100 + 0x01B21DD213814000:015x}"
+    rest = os.urandom(8).hex()
     return f"{clock[7:]}-{clock[3:7]}-1{clock[:3]}-8{rest[:3]}-{rest[4:]}"
 
 
@@ -48,9 +49,11 @@ class Supervisor:
     """Starts and watches one member's server."""
 
     def __init__(self, settings: Settings, processes: Processes) -> None:
-        self._settings, self._processes = settings, processes
+        self._settings = settings
+        self._processes = processes
         self._report = Report(settings.member)
-        self._decision, self._decided_at = Decision(), 0.0
+        self._decision = Decision()
+        self._decided_at = 0.0
         self._published = ""
         self._recovered = ""  # the position from InnoDB recovery, if it ran
         self._view_id = ""
@@ -62,7 +65,8 @@ class Supervisor:
 
     def run(self) -> None:
         """Supervise the server until the container has to exit. This method ends only by raising an exception."""
-        settings, processes = self._settings, self._processes
+        settings = self._settings
+        processes = self._processes
         create = bootstrap.is_requested(settings)
         if create and (running := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
             raise StartFailed(
@@ -98,7 +102,13 @@ class Supervisor:
             poll_fast = (
                 time.monotonic() - self._state_since < _FAST_POLL_PERIOD_S and len(me.members) <= MAX_SMALL_GROUP_SIZE
             )
-            self._processes.sleep(0.1 if poll_fast and me.state is State.WAITING else 0.5 if poll_fast else 1.0)
+            if poll_fast and me.state is State.WAITING:
+                pause_s = 0.1
+            elif poll_fast:
+                pause_s = 0.5
+            else:
+                pause_s = 1.0
+            self._processes.sleep(pause_s)
 
     def _start_services(self) -> None:
         settings = self._settings
@@ -125,7 +135,8 @@ class Supervisor:
         elif created_database and not datadir.has_data():
             STARTING_MARKER.write_text(f"waiting for {created_database} to bootstrap the cluster\n")
             VISIBLE_IN_DNS.touch()
-            deadline, next_check = time.monotonic() + self._settings.timeout_s, 0.0
+            deadline = time.monotonic() + self._settings.timeout_s
+            next_check = 0.0
             pause_s = 0.1 if len(datadir.read_members(self._report.name)) <= MAX_SMALL_GROUP_SIZE else 1.0
             while (
                 not bootstrap.fetch_datadir(self._settings, self._processes, created_database)
@@ -147,9 +158,14 @@ class Supervisor:
         """Read the position of the stopped server's data, and report it with a new ticket."""
         self._settings.configure("")
         data, self._recovered = datadir.inspect_datadir(self._processes)
-        self._state_since, self._has_time_zones = time.monotonic(), False
+        self._state_since = time.monotonic()
+        self._has_time_zones = False
         self._report = Report(
-            self._report.name, State.WAITING, _new_uuid(), datadir.read_members(self._report.name), data
+            name=self._report.name,
+            state=State.WAITING,
+            ticket=_new_uuid(),
+            members=datadir.read_members(self._report.name),
+            data=data,
         )
         self._publish()
         log(f"data: {data.condition.value}, position {data.position or 'unknown'}")
@@ -190,7 +206,8 @@ class Supervisor:
     def _handle(self, decision: Decision, state: State) -> None:
         now = time.monotonic()
         if (decision.action, decision.why) != (self._decision.action, self._decision.why):
-            self._decision, self._decided_at = decision, now
+            self._decision = decision
+            self._decided_at = now
             self._publish()
             if decision.waits_for:
                 log(f"{decision.why}. To continue without waiting, run: swarmbook recover PARAMS")
@@ -213,7 +230,8 @@ class Supervisor:
 
     def _start(self, decision: Decision) -> None:
         """Start the server, after writing to disk everything that a later start needs to know."""
-        settings, action = self._settings, decision.action
+        settings = self._settings
+        action = decision.action
         if self._copy_server is not None:
             self._copy_server.terminate()
         datadir.consume_startup_orders()
@@ -237,7 +255,8 @@ class Supervisor:
         size = max(len(self._report.members), len(decision.peers) + 1)
         environment = settings.configure(addresses or settings.address, size, extra_lines)
         datadir.save_view(decision.view, self._report.ticket)
-        self._view_id, self._state_since = datadir.saved_view_id(), time.monotonic()
+        self._view_id = datadir.saved_view_id()
+        self._state_since = time.monotonic()
         state, verb = {
             Action.JOIN: (State.JOINING, "joining"),
             Action.RESUME: (State.RESUMING, "resuming"),
@@ -255,7 +274,8 @@ class Supervisor:
         self._processes.start_server(*new, environment=environment)
 
     def _prepare_bootstrap(self, decision: Decision) -> DatadirState:
-        position, forks = self._report.data.position, self._report.data.forks
+        position = self._report.data.position
+        forks = self._report.data.forks
         assert position is not None
         if decision.new_history:
             forks = (*decision.forks, (position, str(time.time_ns())))
@@ -334,7 +354,8 @@ def _wait_for_disk_space(processes: Processes) -> None:
 def main() -> None:
     """Run the member of this container."""
     os.umask(0o027)
-    processes, failed = Processes(), False
+    processes = Processes()
+    failed = False
     try:
         datadir.prepare()
         if _disk_is_full():  # with a full disk, the member would block the cluster's commits again
@@ -357,4 +378,6 @@ def main() -> None:
         log(f"mariadbd ended with exit code {code}")
     if code is not None and _disk_is_full():
         _wait_for_disk_space(processes)
-    sys.exit(1 if failed else 143 if code is None else code)
+    if failed:
+        sys.exit(1)
+    sys.exit(143 if code is None else code)

@@ -36,10 +36,12 @@ class Watchdog:
     """Watches the member ``name``. Any thread may read ``progress`` and ``flow_control.suspended``."""
 
     def __init__(self, name: str, is_writer: Callable[[], bool]) -> None:
-        self._server, self._is_writer = Client(), is_writer
+        self._server = Client()
+        self._is_writer = is_writer
         self._status: Mapping[str, str] = {}  # the server's last answer; empty unless it was serving
         self._durations: dict[str, float] = {}
-        self._last_round, self._wakeups = time.monotonic(), ""
+        self._last_round = time.monotonic()
+        self._wakeups = ""
         self._finished_writes = 0
         self.disk = vitals.DiskCheck()
         self.flow_control = FlowControl(self._server)
@@ -55,7 +57,8 @@ class Watchdog:
 
     def _check(self) -> None:
         sessions = self._observe()
-        me, status = self.progress, self._status
+        me = self.progress
+        status = self._status
         if me.fault and stalls.must_leave(me, self._peers()):
             # Kill the server before logging, because the log may be on the disk that has failed.
             signal_server(signal.SIGKILL)
@@ -73,43 +76,51 @@ class Watchdog:
     def _observe(self) -> list[Session]:
         """Update ``progress``, and return the sessions if the member has committed nothing since the last round."""
         answered, sessions = self._query_server()
-        status, before = self._status, self.progress
+        status = self._status
+        before = self.progress
         if not status:
-            self.progress, self._durations = Progress(before.name), {}
+            self.progress = Progress(before.name)
+            self._durations = {}
             return []
-        position, writable = int(status["last_committed"]), status["read_only"] in ("0", "OFF")
-        idle, waiting = position == before.position, writable and any(each.waits_to_commit for each in sessions)
+        position = int(status["last_committed"])
+        writable = status["read_only"] in ("0", "OFF")
+        idle = position == before.position
+        waiting = writable and any(each.waits_to_commit for each in sessions)
         # If another member has triggered flow control, this member is not to blame for the waiting clients.
         blocks_clients = waiting and status["flow_control_active"] != "true"
         blocker = stalls.blocking_session(sessions, self._lock_holders(sessions))
-        previous_wakeups, self._wakeups = self._wakeups, vitals.supervisor_wakeups()
+        previous_wakeups = self._wakeups
+        self._wakeups = vitals.supervisor_wakeups()
         hung = not answered and not vitals.server_is_busy()
         failed = before.fault not in ("", stalls.HUNG_SUPERVISOR) and (writable or not answered)
         unexplained = waiting and not blocker and not any(each.waits_for_lock for each in sessions)
         if self._finished_writes != self.disk.finished_writes:  # a disk that finishes its writes is slow, not hung
             self._finished_writes = self.disk.finished_writes
             self._durations.pop(stalls.HUNG_DISK, None)
-        durations = self._update_durations({
-            "backlog": idle and (not answered or blocks_clients or status["local_recv_queue"] != "0"),
-            "stall": idle and (blocks_clients or status["flow_control_requested"] == "true" or failed),
-            stalls.FULL_DISK: self.disk.full,
-            stalls.HUNG_DISK: idle and self.disk.writing and not any(each.changes_schema for each in sessions),
-            stalls.HUNG_SERVER: hung,
-            stalls.HUNG_COMMIT: unexplained and self._is_lagging_writer(),
-            stalls.HUNG_SUPERVISOR: self._wakeups == previous_wakeups,
-        })  # fmt: skip
-        fault, stalled_s = stalls.first_overdue_fault(durations), durations.get("stall", 0.0)
+        durations = self._update_durations(
+            {
+                "backlog": idle and (not answered or blocks_clients or status["local_recv_queue"] != "0"),
+                "stall": idle and (blocks_clients or status["flow_control_requested"] == "true" or failed),
+                stalls.FULL_DISK: self.disk.full,
+                stalls.HUNG_DISK: idle and self.disk.writing and not any(each.changes_schema for each in sessions),
+                stalls.HUNG_SERVER: hung,
+                stalls.HUNG_COMMIT: unexplained and self._is_lagging_writer(),
+                stalls.HUNG_SUPERVISOR: self._wakeups == previous_wakeups,
+            }
+        )
+        fault = stalls.first_overdue_fault(durations)
+        stalled_s = durations.get("stall", 0.0)
         cause = fault or blocker or "it is busy with a large transaction, or waits for another member"
         self.progress = Progress(
-            before.name,
-            status["cluster_state_uuid"],
-            int(status["cluster_size"]) if status["evs_state"] == "OPERATIONAL" or hung else 0,
-            status["local_state_comment"] == "Synced" and not self.flow_control.suspended,
-            position,
-            durations.get("backlog", 0.0),
-            fault,
-            stalled_s,
-            cause if stalled_s >= stalls.REPORT_AFTER_S else "",
+            name=before.name,
+            history=status["cluster_state_uuid"],
+            size=int(status["cluster_size"]) if status["evs_state"] == "OPERATIONAL" or hung else 0,
+            synced=status["local_state_comment"] == "Synced" and not self.flow_control.suspended,
+            position=position,
+            backlog_s=durations.get("backlog", 0.0),
+            fault=fault,
+            stalled_s=stalled_s,
+            cause=cause if stalled_s >= stalls.REPORT_AFTER_S else "",
         )
         return sessions
 
@@ -144,7 +155,8 @@ class Watchdog:
     def _update_durations(self, conditions: Mapping[str, bool]) -> Mapping[str, float]:
         """Return the seconds for which each true condition has been true without interruption."""
         now = time.monotonic()
-        round_s, self._last_round = min(now - self._last_round, _MAX_ROUND_S), now
+        round_s = min(now - self._last_round, _MAX_ROUND_S)
+        self._last_round = now
         self._durations = {name: self._durations.get(name, 0.0) + round_s for name, true in conditions.items() if true}
         return self._durations
 
@@ -157,7 +169,13 @@ class Watchdog:
 def parse_sessions(rows: Iterable[list[str]]) -> list[Session]:
     """Parse the output of SHOW PROCESSLIST."""
     return [
-        Session(int(row[0]), row[1], int(row[5]) if row[5].isdecimal() else 0, row[6], row[7].replace("\\n", " "))
+        Session(
+            id=int(row[0]),
+            user=row[1],
+            seconds=int(row[5]) if row[5].isdecimal() else 0,
+            state=row[6],
+            statement=row[7].replace("\\n", " "),
+        )
         for row in rows
         if len(row) >= 8
     ]
@@ -166,7 +184,8 @@ def parse_sessions(rows: Iterable[list[str]]) -> list[Session]:
 def parse_progress(answer: bytes) -> Progress | None:
     """Parse an agent's response to ``GET /``. Return None if it is invalid, or if the agent reports no progress."""
     try:
-        values, empty = json.loads(answer.partition(b"\r\n\r\n")[2])["progress"], Progress("")
+        values = json.loads(answer.partition(b"\r\n\r\n")[2])["progress"]
+        empty = Progress("")
         return replace(empty, **{name: type(default)(values[name]) for name, default in vars(empty).items()})
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
         return None

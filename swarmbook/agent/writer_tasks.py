@@ -33,7 +33,9 @@ class WriterTasks:
 
     def run(self) -> None:
         """Run the tasks whenever this member is the writer, for as long as the process lives."""
-        events, term, logged = Events(log), 0, ""
+        events = Events(log)
+        term = 0
+        logged = ""
         while self.elected.wait():
             self.other_readers_exist = any(map(is_synced, self.peers))
             if term != self._current_term():
