@@ -24,7 +24,8 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
         purposes: The CAs to check.
         in_use: The owners whose certificates are checked. Certificates of removed nodes and databases are ignored.
     """
-    found, min_days = [], expiry_alert_days(book.params)
+    found = []
+    min_days = expiry_alert_days(book.params)
 
     def check(host: str, what: str, certificate: bytes, advice: str = "") -> Check:
         left = days_left(certificate)
@@ -36,9 +37,9 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
         return Check(
             host,
             what,
-            f"at least {format_count(min_days, 'day')}",
-            actual + (f"; {advice}" if advice else ""),
-            left >= min_days,
+            wanted=f"at least {format_count(min_days, 'day')}",
+            seen=actual + (f"; {advice}" if advice else ""),
+            ok=left >= min_days,
         )
 
     for purpose in purposes:
@@ -78,7 +79,8 @@ def summary(cluster: Cluster) -> str:
     Args:
         cluster: The cluster.
     """
-    parts, expired = [], False
+    parts = []
+    expired = False
     for purpose in Purpose:
         folder = cluster.pki_folder / purpose.value
         if CertificateAuthority.exists(folder):

@@ -36,7 +36,7 @@ def servers_found(node: str, servers: Sequence[str], answer: Sequence[str]) -> C
     if len(servers) <= _UDP_ANSWER_LIMIT:
         return equal(node, "consul.service.consul", " ".join(servers), found)
     ok = len(set(answer)) == _UDP_ANSWER_LIMIT and set(answer) <= set(servers)
-    return Check(node, "consul.service.consul", f"{_UDP_ANSWER_LIMIT} of {' '.join(servers)}", found, ok)
+    return Check(node, "consul.service.consul", wanted=f"{_UDP_ANSWER_LIMIT} of {' '.join(servers)}", seen=found, ok=ok)
 
 
 @look()
@@ -50,8 +50,17 @@ def from_containers(book: Book) -> CheckTable:
     for node in book.nodes:
         answer, *nameservers = outputs[node.name] or [""]
         rows.append(servers_found(node.name, servers, answer.split()))
-        first, address = nameservers[:1], node.private_address
-        rows.append(Check(node.name, "a container's first name server", address, " ".join(first), first == [address]))
+        first = nameservers[:1]
+        address = node.private_address
+        rows.append(
+            Check(
+                node.name,
+                "a container's first name server",
+                wanted=address,
+                seen=" ".join(first),
+                ok=first == [address],
+            )
+        )
     return CheckTable(rows)
 
 

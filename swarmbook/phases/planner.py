@@ -65,7 +65,14 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
                 new = {change.host for change in planned if change.action in NEW_NODE}
                 offers = provider_for(book).offers(params.nodes)
                 costs = tuple(
-                    Cost(offer.name, offer.what, offer.hourly_cost, offer.name in new, offer.monthly_cost, offer.priced)
+                    Cost(
+                        name=offer.name,
+                        what=offer.what,
+                        hourly=offer.hourly_cost,
+                        new=offer.name in new,
+                        monthly=offer.monthly_cost,
+                        priced=offer.priced,
+                    )
                     for offer in offers
                 )
     finally:
@@ -73,5 +80,13 @@ def make_plan(params: Params, numbers: Sequence[str], cluster: Cluster) -> Plan:
     own = [read_user_notebook(number) for number in numbers if number not in PHASES]
     parameters = stored_values(params, own, defaults=not is_standalone(params, numbers))
     reviews = {notebook.reference: build_review(notebook, parameters, cluster) for notebook in own}
-    plan = Plan(cluster.name, parameters, hashes, tuple(book.ahead.steps), costs, __version__, reviews=reviews)
+    plan = Plan(
+        cluster=cluster.name,
+        parameters=parameters,
+        notebooks=hashes,
+        steps=tuple(book.ahead.steps),
+        costs=costs,
+        swarmbook=__version__,
+        reviews=reviews,
+    )
     return plan if plan.order == list(hashes) else replace(plan, sequence=tuple(hashes))

@@ -74,46 +74,50 @@ class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
         return book.fleet.each(lambda host: host.ask(_expiry_probe(book.params.mariadb_data_path)), book.ready())
 
     def want(self, book: Book, seen: Mapping[str, ExpiryDates]) -> DesiredCertificates:
-        return DesiredCertificates({
-            host: {each: files for each in _expired_holders(expiries) if (files := _renewed_files(book, host, each))}
-            for host, expiries in seen.items()
-        })  # fmt: skip
+        renewed = {}
+        for host, expiries in seen.items():
+            by_holder = {holder: _renewed_files(book, host, holder) for holder in _expired_holders(expiries)}
+            renewed[host] = {holder: files for holder, files in by_holder.items() if files}
+        return DesiredCertificates(renewed)
 
     def plan(self, wanted: DesiredCertificates, seen: Mapping[str, ExpiryDates]) -> list[Change]:
-        return [
-            Change(
-                host,
-                Action.RENEW_IN_PLACE,
-                (_holder_name(host, holder),),
-                because=f"expiry date: {seen[host][holder]:%Y-%m-%d}",
-            )
-            for host, holders in wanted.files.items()
-            for holder in holders
-        ]
+        changes = []
+        for host, holders in wanted.files.items():
+            for holder in holders:
+                changes.append(
+                    Change(
+                        host,
+                        Action.RENEW_IN_PLACE,
+                        (_holder_name(host, holder),),
+                        because=f"expiry date: {seen[host][holder]:%Y-%m-%d}",
+                    )
+                )
+        return changes
 
     def apply(
         self, book: Book, wanted: DesiredCertificates, seen: Mapping[str, ExpiryDates], changes: list[Change]
     ) -> None:
         with Todo(changes) as todo:
             names = {(change.host, change.name) for change in todo.take(Action.RENEW_IN_PLACE)}
-        files = {
-            host: {holder: each for holder, each in holders.items() if (host, _holder_name(host, holder)) in names}
-            for host, holders in wanted.files.items()
-            if any(host == each for each, _ in names)
-        }
+        files = {}
+        for host, holders in wanted.files.items():
+            if any(host == each for each, _ in names):
+                files[host] = {
+                    holder: each for holder, each in holders.items() if (host, _holder_name(host, holder)) in names
+                }
         ran = book.fleet.each(lambda host: host.ask(TASKS), files)
         book.fleet.each(lambda host: _upload_renewed_files(host, files[host.name]), files)
         # Reload all services at once. A service that reloaded alone would reject its peers' expired certificates.
         book.fleet.each(
             lambda host: host.run(lines(_SKIP_IF_ENGINE_STOPPED, *map(_reload_script, files[host.name]))), files
         )
-        agents = {
-            host: [each for each in running if each.startswith(f"{stack.CONSUL}_")] for host, running in ran.items()
-        }
+        agents = {}
+        for host, running in ran.items():
+            agents[host] = [each for each in running if each.startswith(f"{stack.CONSUL}_")]
         _wait_until_healthy(book, agents, book.params.wait_timeout)
-        members = {
-            host: [f"{each.cluster}_{host}" for each in holders if each.cluster] for host, holders in files.items()
-        }
+        members = {}
+        for host, holders in files.items():
+            members[host] = [f"{each.cluster}_{host}" for each in holders if each.cluster]
         with contextlib.suppress(WaitTimeout):
             _wait_until_healthy(book, members, _REJOIN_TIMEOUT_S)
 
@@ -123,14 +127,21 @@ class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
         return seen or {}
 
     def verify(self, wanted: DesiredCertificates, seen: Mapping[str, ExpiryDates]) -> list[Check]:
-        return [
-            Check(
-                host, f"certificate of {_holder_name(host, holder)}", "has not ended",
-                f"expired {seen[host][holder]:%Y-%m-%d}", False,
-            )
-            for host, holders in wanted.files.items()
-            for holder in holders
-        ] or [Check("cluster", "certificates in use", "none has ended", "none has ended", True)]  # fmt: skip
+        expired = []
+        for host, holders in wanted.files.items():
+            for holder in holders:
+                expired.append(
+                    Check(
+                        host,
+                        f"certificate of {_holder_name(host, holder)}",
+                        wanted="has not ended",
+                        seen=f"expired {seen[host][holder]:%Y-%m-%d}",
+                        ok=False,
+                    )
+                )
+        return expired or [
+            Check("cluster", "certificates in use", wanted="none has ended", seen="none has ended", ok=True)
+        ]
 
 
 renew = RenewCertificates()
@@ -206,9 +217,11 @@ def _renewed_files(book: Book, host: str, holder: CertificateHolder) -> Mapping[
     if owner != host or peer is None or server is None:
         return {}
     return {
-        "cert.pem": peer.certificate, "key.pem": peer.key,
-        "server_cert.pem": server.certificate, "server_key.pem": server.key,
-    }  # fmt: skip
+        "cert.pem": peer.certificate,
+        "key.pem": peer.key,
+        "server_cert.pem": server.certificate,
+        "server_key.pem": server.key,
+    }
 
 
 def _reissue(book: Book, purpose: Purpose, name: str, use: KeyUsage) -> Leaf | None:
@@ -252,12 +265,11 @@ def _reload_script(holder: CertificateHolder) -> Script:
 def _wait_until_healthy(book: Book, services: Mapping[str, Sequence[str]], timeout_s: float) -> None:
     def all_healthy() -> tuple[bool, str]:
         found = book.fleet.each(lambda host: host.ask(TASKS, quiet=True), services)
-        unhealthy = [
-            f"{host}: {each}: {found[host].get(each, 'not started')}"
-            for host, names in services.items()
-            for each in names
-            if not is_healthy(found[host].get(each, ""))
-        ]
+        unhealthy = []
+        for host, names in services.items():
+            for service in names:
+                if not is_healthy(found[host].get(service, "")):
+                    unhealthy.append(f"{host}: {service}: {found[host].get(service, 'not started')}")
         return not unhealthy, "; ".join(unhealthy)
 
     wait_for(

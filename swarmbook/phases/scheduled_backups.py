@@ -128,16 +128,18 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             )
         account = _read_backup_account(book, book.ready(book.params.members()))
         return _CurrentState(
-            repository_address(book),
-            contents is not None,
-            account,
-            _reports(book),
-            sum(each.complete for each in contents.snapshots) if contents else 0,
-            book.fleet[account.node].ask(_purge_privilege_probe(account.container), quiet=True),
+            repository=repository_address(book),
+            exists=contents is not None,
+            account=account,
+            reports=_reports(book),
+            backups=sum(each.complete for each in contents.snapshots) if contents else 0,
+            may_purge=book.fleet[account.node].ask(_purge_privilege_probe(account.container), quiet=True),
         )
 
     def want(self, book: Book, seen: _CurrentState) -> _DesiredState:
-        params, name, salt = book.params, backup_stack(book.params), stack.salt_of(book.cluster)
+        params = book.params
+        name = backup_stack(book.params)
+        salt = stack.salt_of(book.cluster)
         login = book.cluster.secret("backup_node_login", params.backup_node_login) if params.backup_node_login else None
         if login is None or ":" not in login.reveal() or not node_repository(params).startswith(("rest:", "s3:")):
             raise UsageError(
@@ -162,12 +164,14 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             )
             for target, text in {**shared, "my.cnf": options}.items():
                 full = stack.secret_name(salt, f"{name}-{target if target in shared else f'{node}.cnf'}", text)
-                contents[full], names.setdefault(node, {})[target] = text, full
+                contents[full] = text
+                names.setdefault(node, {})[target] = full
         stack_file = stack_document(params, image_of(book, "backup"), names)
         return _DesiredState(params, stack_file, secrets=contents, password_hash=password_hash(NATIVE, password))
 
     def plan_preparation(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
-        params, name = wanted.params, backup_stack(wanted.params)
+        params = wanted.params
+        name = backup_stack(wanted.params)
         account = seen.account.by_name.get(_LOGIN) if seen.account else None
         repository = seen.repository or params.backup_repository
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (repository,))]
@@ -185,7 +189,9 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         if todo.take(Action.LOGIN):
             assert seen.account is not None
             authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.password_hash}' REQUIRE SSL"
-            privileges = _PRIVILEGES + ", BINLOG ADMIN" * bool(wanted.params.mariadb_binlog_max_mb)
+            privileges = _PRIVILEGES
+            if wanted.params.mariadb_binlog_max_mb:
+                privileges += ", BINLOG ADMIN"
             sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {privileges} ON *.* TO {_LOGIN};\n"
             book.fleet[seen.account.node].put(_SQL_FILE, sql, mode=0o600)
             book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _SQL_FILE))
@@ -206,7 +212,8 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
 
     def wait(self, book: Book) -> None:
         """Wait until every scheduler works, and then for the first backup, which may take much longer."""
-        params, name = book.params, backup_stack(book.params)
+        params = book.params
+        name = backup_stack(book.params)
         engine = book.engine(require_swarm(book))
         logs = f"swarmbook ssh {params.nodes[0]} docker service logs --tail 20 {name}_{params.members()[-1]}"
 
@@ -242,13 +249,19 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             rows.append(equal(node, "scheduler error", "none", report.error or "none"))
             rows.append(equal(node, "access to the repository", APPEND_ONLY, report.protection))
         backup = max((report.backup for report in seen.reports.values()), default="")
-        rows.append(Check("cluster", "latest backup", "complete", backup or "none", bool(backup)))
+        rows.append(Check("cluster", "latest backup", wanted="complete", seen=backup or "none", ok=bool(backup)))
         # Check that the control host sees the backups too. The nodes may use a different address, which must lead to
         # the same repository.
-        rows.append(Check("here", "backups in backup_repository", "1 or more", str(seen.backups), seen.backups > 0))
+        rows.append(
+            Check(
+                "here", "backups in backup_repository", wanted="1 or more", seen=str(seen.backups), ok=seen.backups > 0
+            )
+        )
         if wanted.params.mariadb_binlog_days:
             archive = max((report.archive for report in seen.reports.values()), default="")
-            rows.append(Check("cluster", "latest archive segment", "stored", archive or "none", bool(archive)))
+            rows.append(
+                Check("cluster", "latest archive segment", wanted="stored", seen=archive or "none", ok=bool(archive))
+            )
         return rows
 
 
@@ -268,7 +281,8 @@ def _purge_privilege_probe(container: str) -> Probe[bool]:
 
 
 def _reports(book: Book) -> Mapping[str, Report]:
-    name, members = backup_stack(book.params), book.ready(book.params.members())
+    name = backup_stack(book.params)
+    members = book.ready(book.params.members())
     return book.fleet.each(lambda host: host.ask(report_of(f"{name}_{host.name}"), quiet=True), members)
 
 

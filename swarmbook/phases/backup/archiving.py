@@ -59,7 +59,8 @@ def archived(book: Book, patience_s: float) -> list[Check]:
     if not members:
         return []
     with archive_lock(book, patience_s):
-        started, contents = time.monotonic(), contents_of(book, days=book.params.archive_days) or Contents()
+        started = time.monotonic()
+        contents = contents_of(book, days=book.params.archive_days) or Contents()
         node, log = first_caught_up(book, members)
         members = {node: replace(members[node], log=log)} | {
             name: member for name, member in members.items() if name != node and member.log.history == log.history
@@ -67,7 +68,14 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         bases = _base_backups(book, contents, log)
         record_repository_use(book)
         template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
-        run = ArchiveRun(_SshLogSource(book, members), repository_of(book, patience_s), template, members, bases, log)
+        run = ArchiveRun(
+            source=_SshLogSource(book, members),
+            restic=repository_of(book, patience_s),
+            template=template,
+            members=members,
+            coverages=bases,
+            log=log,
+        )
         run.archive()
         rows = _archive_checks(book, run, time.monotonic() - started)
         run.merge(all_members=len(members) == len(book.params.members()))
@@ -124,7 +132,8 @@ def _archive_checks(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
 
     A check fails if a point after the last backup cannot be restored. Replicated transactions on a standby are exempt.
     """
-    log, (node, member) = run.log, next(iter(run.members.items()))
+    log = run.log
+    node, member = next(iter(run.members.items()))
     coverage = replace(run.coverages[-1], segments=(*run.coverages[-1].segments, *run.new_segments))
 
     def describe(spans: Sequence[Span]) -> str:
@@ -135,21 +144,29 @@ def _archive_checks(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
         new = f"GTID {describe(spans)}, {sum(segment.size for segment in run.new_segments) / 1e6:,.1f} MB in {seconds:.1f} s"
     waited = f"{max(log.now - run.oldest.timestamp(), 0) + seconds:.0f} s" if run.oldest else "nothing waited"
     rows = [
-        Check(node, "archived now", "what is new", new, True),
-        Check("here", "longest outside the archive", "measured", waited, True),
+        Check(node, "archived now", wanted="what is new", seen=new, ok=True),
+        Check("here", "longest outside the archive", wanted="measured", seen=waited, ok=True),
         Check(
-            "here", "moments that can be had", "from the last backup up to now",
-            f"{coverage.earliest} to {coverage.latest}", True,
+            "here",
+            "moments that can be had",
+            wanted="from the last backup up to now",
+            seen=f"{coverage.earliest} to {coverage.latest}",
+            ok=True,
         ),
-    ]  # fmt: skip
+    ]
     if coverage.lacks_replicated_gtids(cluster_replicated_gtids(run.members)):
         advice = "point-in-time restore is unavailable on a standby" if member.follows else "take another backup"
-        rows.append(Check(
-            "here", "received as a standby since the last backup", "nothing", f"transactions: {advice}",
-            bool(member.follows),
-        ))  # fmt: skip
+        rows.append(
+            Check(
+                "here",
+                "received as a standby since the last backup",
+                wanted="nothing",
+                seen=f"transactions: {advice}",
+                ok=bool(member.follows),
+            )
+        )
     if before := [gap for gap in run.gaps() if gap[1] <= coverage.number]:
-        rows.append(Check("here", "gaps before the last backup", "none", describe(before), True))
+        rows.append(Check("here", "gaps before the last backup", wanted="none", seen=describe(before), ok=True))
     after = [gap for gap in run.gaps() if gap[1] > coverage.number]
     absent = ", ".join(name for name in book.params.members() if name not in run.members)
     advice = "take another backup" + (f", or archive again when {absent} is back" if absent else "")

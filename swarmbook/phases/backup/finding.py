@@ -56,7 +56,8 @@ def find_statements(
     Raises:
         WorldError: A segment is damaged.
     """
-    skipped, searched = set(superseded_segments(pieces)), list[Segment]()
+    skipped = set(superseded_segments(pieces))
+    searched = list[Segment]()
     for segment in reversed(pieces):
         if most <= 0 or (since and segment.time < since):
             return
@@ -64,7 +65,7 @@ def find_statements(
             new = missing_spans(
                 (each for each in searched if each.history == segment.history), segment.span[0] - 1, segment.span[1]
             )
-            matches = _search(restic, segment, new, _normalize(text), most, since) if new else []
+            matches = _search(restic, segment, spans=new, text=_normalize(text), most=most, since=since) if new else []
             searched.append(segment)
             most -= len(matches)
             yield from matches

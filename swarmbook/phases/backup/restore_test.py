@@ -26,7 +26,8 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
 
-_CONTAINER, _FOLDER = "swarmbook-trial", "trial"
+_CONTAINER = "swarmbook-trial"
+_FOLDER = "trial"
 #: Schemas that are not compared, because their contents differ between servers or change constantly.
 _SYSTEM_SCHEMAS = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
 
@@ -69,7 +70,8 @@ def prove(book: Book) -> Table | list[Check]:
     params = book.params
     if not params.backup_verify:
         return Table(["test restore"], [["skipped, because backup_verify is false"]])
-    restic, contents = repository_of(book), contents_of(book, days=0) or Contents()
+    restic = repository_of(book)
+    contents = contents_of(book, days=0) or Contents()
     snapshot = select_snapshot(contents.snapshots, "latest", owner_of(book))
     if snapshot is None:
         raise OutOfOrder(
@@ -82,25 +84,38 @@ def prove(book: Book) -> Table | list[Check]:
     require_series(params.mariadb_version, snapshot, restic.repository)
     agents = ask_agents(book, require_all=False)
     node = choose_backup_source(agents, len(params.members()), writer_among(params, agents))
-    host, folder, member = book.fleet[node], data_folder(params), agents[node].container
+    host = book.fleet[node]
+    folder = data_folder(params)
+    member = agents[node].container
     before = host.ask(member_position_probe(member, folder))
     require_free_space({node: before.free}, snapshot, {})
-    image, work = deployed_image(book, "galera"), f"{folder}/{_FOLDER}"
+    image = deployed_image(book, "galera")
+    work = f"{folder}/{_FOLDER}"
     with book.cluster.lock(f"{book.phase}: trial"):
         try:
-            fetch(book, restic, node, snapshot, image, _CONTAINER, work)
+            fetch(book, restic, node, snapshot=snapshot, image=image, name=_CONTAINER, folder=work)
             restored = _check_restored_tables(book, host, image, work)
         finally:
             host.run(cleanup_command(_CONTAINER, work), check=False)
         rows = [
-            Check(node, "restored for a trial", "a server starts on it", describe_snapshot(snapshot), True),
+            Check(
+                node, "restored for a trial", wanted="a server starts on it", seen=describe_snapshot(snapshot), ok=True
+            ),
             equal(
-                node, "tables that are not well", "none",
+                node,
+                "tables that are not well",
+                "none",
                 "; ".join(f"{name}: {message}" for name, message in restored.problems.items()) or "none",
             ),
-            Check(node, "tables read", "all", format_count(len(restored.tables), "table"), bool(restored.tables)),
-        ]  # fmt: skip
-        rows.append(_compare_with_member(book, host, member, folder, snapshot, restored))
+            Check(
+                node,
+                "tables read",
+                wanted="all",
+                seen=format_count(len(restored.tables), "table"),
+                ok=bool(restored.tables),
+            ),
+        ]
+        rows.append(_compare_with_member(book, host, member, folder=folder, snapshot=snapshot, restored=restored))
         if all(row.ok for row in rows):
             publish_metric(book, host.name, BackupMetric.VERIFIED, snapshot.time)
     book.keep_files(
@@ -118,7 +133,13 @@ def prove(book: Book) -> Table | list[Check]:
 def _check_restored_tables(book: Book, host: Host, image: str, work: str) -> TableReport:
     """Start a server without a network on the restored data, and check its tables."""
     start_server(
-        book, host, _CONTAINER, image, work, ["--tmpdir=/tmp"], "take another backup: swarmbook backup PARAMS --verify"
+        book,
+        host,
+        name=_CONTAINER,
+        image=image,
+        folder=work,
+        options=["--tmpdir=/tmp"],
+        next="take another backup: swarmbook backup PARAMS --verify",
     )
     return host.ask(table_report_probe(_CONTAINER, LOGIN), timeout_s=book.params.backup_timeout)
 
@@ -127,15 +148,23 @@ def _compare_with_member(
     book: Book, host: Host, member: str, folder: str, snapshot: Snapshot, restored: TableReport
 ) -> Check:
     """Compare the checksums with those of a live member, if nothing was committed since the backup."""
-    name, expected = "checksums, against the member's", "the same for every table"
+    name = "checksums, against the member's"
+    expected = "the same for every table"
     for _ in range(2):
         if host.ask(member_position_probe(member, folder)).position != snapshot.position:
-            return Check(host.name, name, expected, "not comparable: there were commits since the backup", True)
+            return Check(
+                host.name, name, wanted=expected, seen="not comparable: there were commits since the backup", ok=True
+            )
         live = host.ask(table_report_probe(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
         if host.ask(member_position_probe(member, folder)).position == snapshot.position:
             matching, different = compare_checksums(restored, live)
             return Check(
-                host.name, name, expected,
-                f"different: {', '.join(different)}" if different else f"the same for {format_count(matching, 'table')}", not different,
-            )  # fmt: skip
-    return Check(host.name, name, expected, "not comparable: there were commits meanwhile", True)
+                host.name,
+                name,
+                wanted=expected,
+                seen=f"different: {', '.join(different)}"
+                if different
+                else f"the same for {format_count(matching, 'table')}",
+                ok=not different,
+            )
+    return Check(host.name, name, wanted=expected, seen="not comparable: there were commits meanwhile", ok=True)

@@ -109,7 +109,10 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             return ask_cached(book, host, probe)
 
         nodes = book.fleet.each(observe_host)
-        leader, accepted, tokens, keys = "", True, frozenset[str](), frozenset[str]()
+        leader = ""
+        accepted = True
+        tokens = frozenset[str]()
+        keys = frozenset[str]()
         server = next((name for name, state in nodes.items() if state.running == f"{STACK}_server"), None)
         if server is not None:
             consul = api(book, server)
@@ -120,22 +123,22 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
                 keys = gossip.known_keys(consul)
         engine_with_image = next((engine for name, engine in engines.items() if name not in without_image), None)
         return ConsulState(
-            nodes,
-            stack.spec_hashes(engines[manager], STACK),
-            engines[manager].secrets(),
-            leader,
-            accepted,
-            tokens,
-            keys,
-            managers,
-            _consul_version_of(engine_with_image, image) if engine_with_image is not None else (),
-            _deployed_version(engines, manager),
+            nodes=nodes,
+            specs=stack.spec_hashes(engines[manager], STACK),
+            secrets=engines[manager].secrets(),
+            leader=leader,
+            token_accepted=accepted,
+            token_fingerprints=tokens,
+            gossip_key_fingerprints=keys,
+            managers=managers,
+            image_version=_consul_version_of(engine_with_image, image) if engine_with_image is not None else (),
+            deployed_version=_deployed_version(engines, manager),
         )
 
     def want(self, book: Book, seen: ConsulState) -> DesiredConsul:
         nameservers = {name: state.nameservers for name, state in seen.nodes.items()}
         image = image_of(book, "consul")
-        return desired_consul(book, nameservers, seen.managers, seen.image_version, image)
+        return desired_consul(book, nameservers, seen.managers, version=seen.image_version, image=image)
 
     def plan(self, wanted: DesiredConsul, seen: ConsulState) -> list[Change]:
         _refuse_unsupported_version(wanted, seen)
@@ -196,7 +199,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             servers = [name for name, config in wanted.configs.items() if config["server"]]
             # Prefer a server whose agent is running, because the first node may be a new replacement without an agent.
             api_server = next((name for name in servers if seen.nodes[name].running == f"{STACK}_server"), servers[0])
-            stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, {})
+            stack.create_secrets(book, manager, changes=todo.take(Action.SECRET), contents=wanted.secrets, labels={})
             files = {c.host: c.paths for c in todo.take(Action.PUT_FILES)}
             book.fleet.each(lambda host: _upload_files(host, wanted, files[host.name], formed=bool(seen.leader)), files)
             tokens = [change.name for change in todo.take(Action.TOKEN)]
@@ -253,15 +256,15 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             *rows,
             *version_check(seen.image_version),
             *raft_check(seen.image_version, wanted.configs, wanted.raft_risk_accepted),
-            Check("cluster", "raft leader", "one", seen.leader or "none", bool(seen.leader)),
+            Check("cluster", "raft leader", wanted="one", seen=seen.leader or "none", ok=bool(seen.leader)),
             equal("cluster", "tokens and policies", len(wanted.tokens), len(known)),
             # Consul does not list the gossip keys while an agent is down, so an unknown count passes the check.
             Check(
                 "cluster",
                 "gossip keys",
-                "one",
-                str(len(seen.gossip_key_fingerprints) or "unknown"),
-                len(seen.gossip_key_fingerprints) < 2,
+                wanted="one",
+                seen=str(len(seen.gossip_key_fingerprints) or "unknown"),
+                ok=len(seen.gossip_key_fingerprints) < 2,
             ),
             stack.replaced_secrets_check(seen.secrets, wanted.secrets),
         ]

@@ -44,7 +44,8 @@ def prove(book: Book) -> CheckTable:
     peers = retry_while_busy(book, "Consul lists its Raft peers", lambda: first.get("operator/raft/configuration"))[
         "Servers"
     ]
-    key, value = "swarmbook/verify", str(uuid.uuid4())
+    key = "swarmbook/verify"
+    value = str(uuid.uuid4())
     retry_while_busy(book, "Consul stores a test key", lambda: first.put(f"kv/{key}", value.encode()))
 
     def query_agent(name: str) -> _AgentReport:
@@ -53,11 +54,11 @@ def prove(book: Book) -> CheckTable:
             wait_for_leader(book, agent)
         info = agent.get("agent/self")
         return _AgentReport(
-            agent.leader(),
-            {**info["DebugConfig"], "Version": info["Config"]["Version"]},
-            agent.wait_for_key(key, value) if name in servers else "",
-            agent.anonymous_status(f"kv/{key}"),
-            ask_cached(book, book.fleet[name], node_probe()),
+            leader=agent.leader(),
+            agent_info={**info["DebugConfig"], "Version": info["Config"]["Version"]},
+            test_key_value=agent.wait_for_key(key, value) if name in servers else "",
+            anonymous_status=agent.anonymous_status(f"kv/{key}"),
+            node_state=ask_cached(book, book.fleet[name], node_probe()),
         )
 
     try:
@@ -71,7 +72,9 @@ def prove(book: Book) -> CheckTable:
     leader = answers[servers[0]].leader
     rows = []
     for node in book.nodes:
-        name, address, answer = node.name, node.private_address, answers[node.name]
+        name = node.name
+        address = node.private_address
+        answer = answers[node.name]
         role = "server" if name in servers else "client"
         rows.append(equal(name, "member", f"alive {role}", _describe_member(members.get(name))))
         if role == "server":
@@ -89,7 +92,13 @@ def prove(book: Book) -> CheckTable:
             ),
             equal(name, "a stranger reads KV", 403, answer.anonymous_status),
             equal(name, "DNS listens on", f"{address}:53", listens),
-            Check(name, "the node's own resolv.conf", "not ours", " ".join(nameservers), address not in nameservers),
+            Check(
+                name,
+                "the node's own resolv.conf",
+                wanted="not ours",
+                seen=" ".join(nameservers),
+                ok=address not in nameservers,
+            ),
         ]
     rows.append(equal("cluster", "raft peers", len(servers), len([p for p in peers if p["Voter"]])))
     return CheckTable(rows)

@@ -64,7 +64,8 @@ def _restore_engine(change: Change, installation: Installation) -> list[Script]:
         sh("rmdir /etc/systemd/system/docker.service.d /etc/cni/net.d /etc/cni 2>/dev/null || true"),
         sh("systemctl daemon-reload"),
     ]
-    before, emptied = change.state, change.paths
+    before = change.state
+    emptied = change.paths
     # The engine's data is kept, so remove the swarm's bridge network explicitly.
     if not OriginalEngineState(before).is_absent_or_empty:
         script.append(sh("docker network rm docker_gwbridge >/dev/null 2>&1 || true"))

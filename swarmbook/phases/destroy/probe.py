@@ -145,7 +145,10 @@ cat /etc/swarmbook/engine-before 2>/dev/null | as engine""",
 
         def add_by_owner(kind: str, found: str, is_ours: bool) -> bool:
             is_ours = is_ours and configured
-            (ours[kind] if is_ours else theirs).append(name(found) if is_ours else f"{kind} {name(found)}")
+            if is_ours:
+                ours[kind].append(name(found))
+            else:
+                theirs.append(f"{kind} {name(found)}")
             return is_ours
 
         running = foreign and any(facts["up"])

@@ -110,7 +110,8 @@ echo "$tasks" | as tasks""",
 
 #: Probes for the swarm's task containers on a node. _RUNNING_TASKS lists the running containers, and _ALL_TASKS also
 #: lists the stopped containers.
-_RUNNING_TASKS, _ALL_TASKS = _task_containers_probe(), _task_containers_probe("--all")
+_RUNNING_TASKS = _task_containers_probe()
+_ALL_TASKS = _task_containers_probe("--all")
 #: Minimum seconds to wait for the tasks to stop. The engine kills a member after a grace period of 180 s.
 _STOP_TIMEOUT_S = 200
 
@@ -183,15 +184,11 @@ class DestroyCluster(Step[Mapping[str, Installation], None]):
         book.fleet.each(apply_to_host, list(hosts))
 
     def verify(self, wanted: None, seen: Mapping[str, Installation]) -> list[Check]:
-        return [
-            equal(
-                host,
-                "what is left of the book",
-                "nothing",
-                "; ".join(sentence(change) for change in plan_destroy({host: installation})) or "nothing",
-            )
-            for host, installation in seen.items()
-        ]
+        checks = []
+        for host, installation in seen.items():
+            remaining = "; ".join(sentence(change) for change in plan_destroy({host: installation}))
+            checks.append(equal(host, "what is left of the book", "nothing", remaining or "nothing"))
+        return checks
 
     def forecast(self, ahead: Forecast, seen: Mapping[str, Installation], changes: list[Change]) -> None:
         # Later steps must plan for engines without swarmbook objects, as they are after notebook 02.

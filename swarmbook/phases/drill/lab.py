@@ -81,7 +81,8 @@ class DrillLab:
 
     def __init__(self, book: Book, rng: random.Random) -> None:
         self._machines = machines_of(book)
-        self.book, self.rng = book, rng
+        self.book = book
+        self.rng = rng
         self.nodes = list(book.params.members())
         #: The node and path of each copy of a member's data that was moved aside because of the drill.
         self.copies = [(node, f"{data_folder(book.params)}/{_MOVED_DATA_FOLDER}") for node in self.nodes]
@@ -290,7 +291,8 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
         Raises:
             WaitTimeout: The condition never held, so the fault was not injected.
         """
-        timeout_s, where = self.book.params.wait_timeout, ", ".join(self.nodes)
+        timeout_s = self.book.params.wait_timeout
+        where = ", ".join(self.nodes)
         return wait_for(what, probe, timeout_s=timeout_s, where=where, next="swarmbook status PARAMS", slowest_s=0.5)
 
     def sql_in_background(self, node: str, sql: str) -> None:

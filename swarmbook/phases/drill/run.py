@@ -33,8 +33,10 @@ from swarmbook.workload.tally import Counters
 
 #: The range of the random delay before the fault is injected, in seconds.
 _DELAY_RANGE_S = (5.0, 8.0)
-#: The interval between samples of a member, and the timeout for all members to recover, in seconds.
-_SAMPLE_INTERVAL_S, _RECOVERY_TIMEOUT_S = 0.2, 240.0
+#: Seconds between samples of a member.
+_SAMPLE_INTERVAL_S = 0.2
+#: Seconds for all members to recover.
+_RECOVERY_TIMEOUT_S = 240.0
 #: Seconds for which the cluster must stay healthy before a fault counts as over. During this time, the swarm may still
 #: restart containers after losing contact with them.
 _STABLE_S = 15.0
@@ -96,7 +98,8 @@ class _Sampler:
 
     def __init__(self, connector: SshConnector, over: threading.Event) -> None:
         self.samples: list[Sample] = []
-        self._connector, self._stop = connector, over
+        self._connector = connector
+        self._stop = over
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
@@ -109,7 +112,8 @@ class _Sampler:
             except SwarmbookError:
                 if session is not None:
                     session.close()
-                session, sample = None, Sample(time.monotonic())
+                session = None
+                sample = Sample(time.monotonic())
             self.samples.append(sample)
         if session is not None:
             session.close()
@@ -206,8 +210,10 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         OutOfOrder: The cluster is not healthy, or has no endpoint.
         LockHeld: Another workload is running.
     """
-    fault, rng = FAULTS[name], random.Random(f"{name} {seed}")
-    lab, delay_s = DrillLab(book, rng), rng.uniform(*_DELAY_RANGE_S)
+    fault = FAULTS[name]
+    rng = random.Random(f"{name} {seed}")
+    lab = DrillLab(book, rng)
+    delay_s = rng.uniform(*_DELAY_RANGE_S)
     hit: list[str] = []
     wrong: list[str] = []
     started: list[float] = []
@@ -278,11 +284,25 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
     ]
     figures = ran.figures
     result = Result(
-        name, seed, lab.writer, detection_time(observed, hit, started[0]), figures.gap_s, figures.slowest_s,
-        recovery_time(observed, started[0]), figures.acknowledged,
-        figures.again, figures.undone, figures.unknown, figures.stale, figures.reads, longest_writer_overlap(ran.counters.commits),
-        not checks.failed, tuple(wrong), "; ".join(not_done), unhealed,
-    )  # fmt: skip
+        fault=name,
+        seed=seed,
+        writer=lab.writer,
+        detect_s=detection_time(observed, hit, started[0]),
+        gap_s=figures.gap_s,
+        slowest_s=figures.slowest_s,
+        whole_s=recovery_time(observed, started[0]),
+        acknowledged=figures.acknowledged,
+        again=figures.again,
+        undone=figures.undone,
+        unknown=figures.unknown,
+        stale=figures.stale,
+        reads=figures.reads,
+        double_s=longest_writer_overlap(ran.counters.commits),
+        kept=not checks.failed,
+        wrong=tuple(wrong),
+        not_done="; ".join(not_done),
+        unhealed=unhealed,
+    )
     return DrillResult(result, ran, checks, observed)
 
 

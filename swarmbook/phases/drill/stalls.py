@@ -79,7 +79,8 @@ def block_handover(lab: DrillLab) -> list[str]:
     """Request a switchover while root runs a long UPDATE."""
     with _temporary_table(lab, 1):
         lab.sql_in_background(lab.writer, "UPDATE swarmbook_drill SET word = SLEEP(60)")
-        session, code = int(lab.wait_for_rows(lab.writer, f"{_SESSION_IDS_QUERY} STATE = 'User sleep'")), None
+        session = int(lab.wait_for_rows(lab.writer, f"{_SESSION_IDS_QUERY} STATE = 'User sleep'"))
+        code = None
         try:
             switch_writer(lab.book, lab.other)
         except WorldError as error:

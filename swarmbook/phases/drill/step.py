@@ -30,8 +30,10 @@ def parts(book: Book) -> Table:
         UsageError: The cluster is not a lab.
         OutOfOrder: The cluster is not healthy, or has no endpoint.
     """
-    name, seed = book.params.drill_fault, book.params.drill_seed
-    fault, lab = FAULTS[name], DrillLab(book, random.Random(f"{name} {seed}"))
+    name = book.params.drill_fault
+    seed = book.params.drill_seed
+    fault = FAULTS[name]
+    lab = DrillLab(book, random.Random(f"{name} {seed}"))
     return Table(
         ["", "this drill"],
         [
@@ -56,7 +58,8 @@ def drill(book: Book) -> CheckTable:
         OutOfOrder: The cluster is not healthy, or has no endpoint.
         LockHeld: Another workload is running.
     """
-    interactive, live = is_interactive_kernel(), LivePicture()
+    interactive = is_interactive_kernel()
+    live = LivePicture()
 
     def on_progress(counters: Counters) -> None:
         if interactive:
@@ -87,29 +90,52 @@ def result_checks(result: Result, members: int = 3) -> list[Check]:
     has_quorum = members > 2 or result.fault in KEEPS_QUORUM
     target_s, limit_s = (fault.target_s, fault.limit_s) if has_quorum else (None, None)
     in_time = limit_s is None or result.gap_s <= limit_s
-    gap = f"{target_s:g} s are wanted" if target_s and in_time else f"at most {limit_s:g} s" if limit_s else "-"
+    if target_s and in_time:
+        gap = f"{target_s:g} s are wanted"
+    elif limit_s:
+        gap = f"at most {limit_s:g} s"
+    else:
+        gap = "-"
     return [
-        Check("lab", "the fault was done", "yes", result.not_done or "yes", not result.not_done),
-        Check("cluster", "noticed by a member that was not hit", "-", _seconds(result.detect_s, "not at all"), True),
-        Check("application", "longest time without a commit", gap, _seconds(result.gap_s), in_time),
-        Check("application", "slowest transfer", "-", _seconds(result.slowest_s), True),
+        Check("lab", "the fault was done", wanted="yes", seen=result.not_done or "yes", ok=not result.not_done),
         Check(
-            "application", "reads that missed an acknowledged commit", "-",
-            f"{result.stale} of {format_count(result.reads, 'read')}", True,
+            "cluster",
+            "noticed by a member that was not hit",
+            wanted="-",
+            seen=_seconds(result.detect_s, "not at all"),
+            ok=True,
+        ),
+        Check("application", "longest time without a commit", wanted=gap, seen=_seconds(result.gap_s), ok=in_time),
+        Check("application", "slowest transfer", wanted="-", seen=_seconds(result.slowest_s), ok=True),
+        Check(
+            "application",
+            "reads that missed an acknowledged commit",
+            wanted="-",
+            seen=f"{result.stale} of {format_count(result.reads, 'read')}",
+            ok=True,
         ),
         Check(
-            "cluster", "two members took commits at once", "never",
-            f"for {result.double_s:.3f} s" if result.double_s else "never", not result.double_s,
+            "cluster",
+            "two members took commits at once",
+            wanted="never",
+            seen=f"for {result.double_s:.3f} s" if result.double_s else "never",
+            ok=not result.double_s,
         ),
         Check(
-            "cluster", "all members serve again, by themselves", "yes",
-            _seconds(result.whole_s, "no: " + "; ".join(result.wrong)), result.whole_s is not None,
+            "cluster",
+            "all members serve again, by themselves",
+            wanted="yes",
+            seen=_seconds(result.whole_s, "no: " + "; ".join(result.wrong)),
+            ok=result.whole_s is not None,
         ),
         Check(
-            "cluster", "the swarm, its services and Consul are whole again", "yes", result.unhealed or "yes",
-            not result.unhealed,
+            "cluster",
+            "the swarm, its services and Consul are whole again",
+            wanted="yes",
+            seen=result.unhealed or "yes",
+            ok=not result.unhealed,
         ),
-    ]  # fmt: skip
+    ]
 
 
 def _seconds(value: float | None, otherwise: str = "-") -> str:

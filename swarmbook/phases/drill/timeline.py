@@ -46,13 +46,12 @@ def detection_time(samples: Mapping[str, Sequence[Sample]], hit: Iterable[str], 
         2.5
     """
     others = set(samples) - set(hit) or set(samples)
-    found = [
-        next(
-            (sample.at for sample in samples[name] if sample.at >= at and sample.state and sample.size != len(samples)),
-            None,
+    found = []
+    for name in others:
+        noticed_at = (
+            sample.at for sample in samples[name] if sample.at >= at and sample.state and sample.size != len(samples)
         )
-        for name in others
-    ]
+        found.append(next(noticed_at, None))
     return min((when - at for when in found if when is not None), default=None)
 
 
@@ -66,8 +65,13 @@ def unaffected_members(samples: Mapping[str, Sequence[Sample]], hit: Iterable[st
         ['sw1']
     """
     evicted = detection_time(samples, (), at) is not None
-    whole = (name for name in hit if all(each.is_fully_synced(len(samples)) for each in samples[name] if each.at >= at))
-    return [] if evicted else list(whole)
+    if evicted:
+        return []
+    unaffected = []
+    for name in hit:
+        if all(sample.is_fully_synced(len(samples)) for sample in samples[name] if sample.at >= at):
+            unaffected.append(name)
+    return unaffected
 
 
 def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float | None:
@@ -105,12 +109,10 @@ def longest_writer_overlap(commits: Iterable[Commit]) -> float:
     for commit in sorted(commits, key=lambda commit: commit.elapsed_s):
         by_member.setdefault(commit.member, []).append(commit)
     spans = [_commit_spans(each) for each in by_member.values()]
-    together = (
-        min(end, other_end) - max(begin, other_begin)
-        for one, other in itertools.combinations(spans, 2)
-        for begin, end in one
-        for other_begin, other_end in other
-    )
+    together = []
+    for one, other in itertools.combinations(spans, 2):
+        for (begin, end), (other_begin, other_end) in itertools.product(one, other):
+            together.append(min(end, other_end) - max(begin, other_begin))
     return max(0.0, max(together, default=0.0))
 
 

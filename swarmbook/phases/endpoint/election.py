@@ -106,7 +106,15 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
         writer = writer_among(wanted, seen)
         follows = next((agent.follows for agent in seen.values() if agent.follows), "")
         title = f"the one that follows {follows}" if follows else "the writer"
-        rows = [Check("cluster", title, "one member", member_name(wanted, writer) if writer else "none", bool(writer))]
+        rows = [
+            Check(
+                "cluster",
+                title,
+                wanted="one member",
+                seen=member_name(wanted, writer) if writer else "none",
+                ok=bool(writer),
+            )
+        ]
         for node, agent in seen.items():
             writer_state = "replica, fenced" if follows else "writer, open"
             expected = writer_state if node == writer else "reader, fenced"

@@ -52,7 +52,8 @@ class EndpointState(StackState):
 
 def desired_endpoint(params: Params, cluster: str, image: str) -> DesiredStack:
     """Build the endpoint's stack for the swarmbook cluster ``cluster``, with this HAProxy image."""
-    services, configs = {}, {}
+    services = {}
+    configs = {}
     for role in ROLES:
         text = haproxy_cfg(params, role)
         config = f"{endpoint_name(params, role)}-{hashlib.sha256(text.encode()).hexdigest()[:10]}"

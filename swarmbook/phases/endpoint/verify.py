@@ -22,8 +22,10 @@ from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, address, line
 
-#: Seconds to retry reading a busy agent's status, and seconds to wait until the endpoint routes to a new writer.
-_AGENT_RETRY_S, _WRITER_RETRY_S = 10.0, 30.0
+#: Seconds to retry reading a busy agent's status.
+_AGENT_RETRY_S = 10.0
+#: Seconds to wait until the endpoint routes to a new writer.
+_WRITER_RETRY_S = 30.0
 
 
 @dataclass(frozen=True)
@@ -109,14 +111,26 @@ def prove(book: Book) -> CheckTable:
                 )
             )
         rows += [
-            equal(node, f"{endpoint_name(params, 'writer')} leads to", f"{writer}, open", _describe_backend(writer_backend)),
             equal(
-                node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced",
+                node,
+                f"{endpoint_name(params, 'writer')} leads to",
+                f"{writer}, open",
+                _describe_backend(writer_backend),
+            ),
+            equal(
+                node,
+                f"{endpoint_name(params, 'reader')} leads to",
+                "a member that is Synced",
                 _describe_reader(reader_backend, params, agents),
             ),
             equal(node, "a row of the writer's, read by the reader", "there", "there" if row else "not there"),
-            equal(node, "TLS, both names verified", "TLSv1.3, TLSv1.3", f"{writer_backend.tls_version}, {reader_backend.tls_version}"),
-        ]  # fmt: skip
+            equal(
+                node,
+                "TLS, both names verified",
+                "TLSv1.3, TLSv1.3",
+                f"{writer_backend.tls_version}, {reader_backend.tls_version}",
+            ),
+        ]
     for node, agent in agents.items():
         member = member_name(params, node)
         rows.append(
@@ -134,7 +148,8 @@ def _round_trip_to_elected_writer(
     attempts: list[tuple[str, Mapping[str, AgentStatus], Mapping[str, tuple[_Backend, _Backend, bool]]]] = []
 
     def poll() -> tuple[bool, str]:
-        results, agents = _round_trip(book), _fresh_agent_statuses(book)
+        results = _round_trip(book)
+        agents = _fresh_agent_statuses(book)
         writer = member_name(book.params, node) if (node := writer_among(book.params, agents)) else "none"
         attempts.append((writer, agents, results))
         others = sorted({writer_backend.member for writer_backend, _, _ in results.values()} - {writer})
@@ -151,7 +166,9 @@ def _standby_checks(
     book: Book, agents: Mapping[str, AgentStatus], names: Mapping[str, Mapping[str, tuple[str, ...]]], follows: str
 ) -> CheckTable:
     """Check that a standby serves readers and that no member accepts writes."""
-    params, count, rows = book.params, len(names), []
+    params = book.params
+    count = len(names)
+    rows = []
 
     def read(host: Host) -> _Backend:
         with connect(book, host.name, endpoint="reader") as connection, connection.cursor() as cursor:
@@ -161,14 +178,19 @@ def _standby_checks(
         resolved = len(names[node]["reader"])
         rows += [
             equal(
-                node, f"{endpoint_name(params, 'reader')}, in a container", f"{count} addresses", f"{resolved} addresses"
+                node,
+                f"{endpoint_name(params, 'reader')}, in a container",
+                f"{count} addresses",
+                f"{resolved} addresses",
             ),
             equal(
-                node, f"{endpoint_name(params, 'reader')} leads to", "a member that is Synced",
+                node,
+                f"{endpoint_name(params, 'reader')} leads to",
+                "a member that is Synced",
                 _describe_reader(reader_backend, params, agents),
             ),
             equal(node, "TLS, the name verified", "TLSv1.3", reader_backend.tls_version),
-        ]  # fmt: skip
+        ]
     for node, agent in agents.items():
         rows.append(equal(node, f"takes writes while it follows {follows}", "no", "no" if agent.read_only else "yes"))
     return CheckTable(rows)

@@ -120,11 +120,13 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
         settings = settings_for(params, node, engine.nameservers, driver)
         release = engine.release or {"ID": "debian", "VERSION_CODENAME": "stable"}
         return DesiredEngine(
-            node,
-            leaf,
-            merge_settings(node.name, engine.settings, settings, engine.options),
-            _drop_in_text(params, node, engine.start_line) if engine.start_line else None,
-            () if engine.version else tuple(install_engine_commands(node.name, release, params.docker_source)),
+            node=node,
+            api_certificate=leaf,
+            settings=merge_settings(node.name, engine.settings, settings, engine.options),
+            drop_in=_drop_in_text(params, node, engine.start_line) if engine.start_line else None,
+            install_commands=()
+            if engine.version
+            else tuple(install_engine_commands(node.name, release, params.docker_source)),
         )
 
     def plan(self, wanted: DesiredEngines, seen: Mapping[str, EngineState]) -> list[Change]:
@@ -185,9 +187,11 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
             has_labels = labels <= set(engine.labels)
             driver = driver_for(params.storage_driver, engine.driver, engine.settings)
             rows += [
-                Check(name, "engine", "running, starts at boot", f"{state}{boots}", healthy),
+                Check(name, "engine", wanted="running, starts at boot", seen=f"{state}{boots}", ok=healthy),
                 equal(name, "storage driver", driver, engine.driver),
-                Check(name, "labels", " ".join(sorted(labels)), " ".join(sorted(engine.labels)), has_labels),
+                Check(
+                    name, "labels", wanted=" ".join(sorted(labels)), seen=" ".join(sorted(engine.labels)), ok=has_labels
+                ),
                 equal(
                     name,
                     f"API on {params.docker_api_port} (mutual TLS)",
@@ -241,7 +245,8 @@ def _refuse_foreign_swarm(name: str, engine: EngineState) -> None:
 
 
 def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: EngineState) -> list[Change]:
-    name, params = target.node.name, desired.params
+    name = target.node.name
+    params = desired.params
     changes = []
     if not engine.version:
         changes.append(Change(name, Action.INSTALL_ENGINE, (params.docker_source,)))
@@ -252,7 +257,13 @@ def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: EngineSta
     )
     if engine.certificate.encode() != target.api_certificate.certificate or not key_and_ca_match:
         renew = timedelta(days=params.certificate_renew_days)
-        reason = reason_to_renew(engine.certificate.encode(), desired.issuer_certificate, names, KeyUsage.SERVER, renew)
+        reason = reason_to_renew(
+            engine.certificate.encode(),
+            authority=desired.issuer_certificate,
+            names=names,
+            use=KeyUsage.SERVER,
+            renew=renew,
+        )
         why = reason or ("a new certificate was issued" if key_and_ca_match else "its key or CA does not match")
         because = why if engine.certificate else ""
         changes.append(Change(name, Action.CERTIFICATE, tuple(names), because=because))

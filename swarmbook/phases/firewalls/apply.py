@@ -152,18 +152,19 @@ def unreachable_ports_probe(
     others: Sequence[Node], ports: Sequence[Port], within_s: int = _CONNECT_TIMEOUT_S
 ) -> Probe[frozenset[tuple[str, int]]]:
     """Build a probe for the other nodes' TCP ports that time out. A refused connection counts as a response."""
-    attempts = [
-        sh(
-            "(timeout @{within} bash -c @{open} >/dev/null 2>&1; [ $? != 124 ] || echo @{name} @{number}) &",
-            within=within_s,
-            open=sh("exec 3<>@{end}", end=f"/dev/tcp/{other.private_address}/{port.number}"),
-            name=other.name,
-            number=port.number,
-        )
-        for other in others
-        for port in ports
-        if port.protocol == "tcp"
-    ]
+    attempts = []
+    for other in others:
+        for port in ports:
+            if port.protocol == "tcp":
+                attempts.append(
+                    sh(
+                        "(timeout @{within} bash -c @{open} >/dev/null 2>&1; [ $? != 124 ] || echo @{name} @{number}) &",
+                        within=within_s,
+                        open=sh("exec 3<>@{end}", end=f"/dev/tcp/{other.private_address}/{port.number}"),
+                        name=other.name,
+                        number=port.number,
+                    )
+                )
 
     def read(facts: Facts) -> frozenset[tuple[str, int]]:
         pairs = [line.split() for line in facts["silent"] if line]

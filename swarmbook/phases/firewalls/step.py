@@ -62,30 +62,28 @@ def desired_firewalls(params: Params, nodes: Sequence[Node], states: Mapping[str
     """
     ports = cluster_ports(params)
     own_ports = {port.number for port in ports if port.protocol == "tcp"}
-    others = {
-        port: clients
-        for firewall in states.values()
-        for port, clients in firewall.databases.items()
-        if port not in own_ports
-    }
+    others: dict[int, tuple[str, ...]] = {}
+    for firewall in states.values():
+        others.update({port: clients for port, clients in firewall.databases.items() if port not in own_ports})
     own_clients = {port.number: tuple(params.mariadb_clients) for port in ports if AllowedSources.CLIENTS in port.users}
     ports += [
         Port("tcp", port, "another database", NODES_AND_CONTAINERS | AllowedSources.CLIENTS) for port in sorted(others)
     ]
     clients = dict(sorted({**others, **own_clients}.items()))
-    addresses, near = [node.private_address for node in nodes], sorted({node.near for node in nodes if node.near})
-    rules = {node.name: rules_for(node.private_address, addresses, near, clients, ports) for node in nodes}
-    host_rules = {
-        node.name: required_rules(
-            states[node.name].host_firewall,
-            node.private_address,
-            [address for address in (*addresses, *near) if address != node.private_address],
-            ports,
-        )
+    addresses = [node.private_address for node in nodes]
+    near = sorted({node.near for node in nodes if node.near})
+    rules = {
+        node.name: rules_for(node.private_address, nodes=addresses, near=near, clients=clients, ports=ports)
         for node in nodes
-        if node.name in states
     }
-    return DesiredFirewalls(params.walled(), tuple(ports), clients, rules, host_rules)
+    host_rules = {}
+    for node in nodes:
+        if node.name in states:
+            peers = [address for address in (*addresses, *near) if address != node.private_address]
+            host_rules[node.name] = required_rules(states[node.name].host_firewall, node.private_address, peers, ports)
+    return DesiredFirewalls(
+        enabled=params.walled(), ports=tuple(ports), clients=clients, rules=rules, host_rules=host_rules
+    )
 
 
 class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
@@ -155,7 +153,13 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
         for host, firewall in seen.items():
             why = _describe_drift(wanted.rules[host], firewall)
             rows.append(
-                Check(host, "wall", "loaded, unchanged, and at boot", why or "loaded, unchanged, and at boot", not why)
+                Check(
+                    host,
+                    "wall",
+                    wanted="loaded, unchanged, and at boot",
+                    seen=why or "loaded, unchanged, and at boot",
+                    ok=not why,
+                )
             )
             if manager := firewall.host_firewall.manager:
                 missing = firewall.host_firewall.missing(wanted.host_rules[host])
@@ -165,7 +169,11 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
                 audiences.setdefault(wanted.describe_sources(port), []).append(str(port))
             rows += [
                 Check(
-                    host, f"for {sources} alone", " ".join(ports), "open to anyone" if why else " ".join(ports), not why
+                    host,
+                    f"for {sources} alone",
+                    wanted=" ".join(ports),
+                    seen="open to anyone" if why else " ".join(ports),
+                    ok=not why,
                 )
                 for sources, ports in audiences.items()
             ]
@@ -232,9 +240,9 @@ def firewall_check(host: str, firewall: FirewallState) -> Check:
     return Check(
         host,
         "wall",
-        "stands",
-        f"{problem}; to repair it: swarmbook run PARAMS --only 03" if problem else "stands",
-        not problem,
+        wanted="stands",
+        seen=f"{problem}; to repair it: swarmbook run PARAMS --only 03" if problem else "stands",
+        ok=not problem,
     )
 
 

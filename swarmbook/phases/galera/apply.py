@@ -31,7 +31,9 @@ class MemberOperations:
     """Operations on the members of one cluster."""
 
     def __init__(self, book: Book, desired: GaleraStack, observed: Galera) -> None:
-        self._book, self._desired, self._observed = book, desired, observed
+        self._book = book
+        self._desired = desired
+        self._observed = observed
         self._params = desired.params
         self._manager = require_swarm(book)
         #: The states of the members that have become Synced, by node. Every deployment clears this cache.
@@ -106,7 +108,8 @@ class MemberOperations:
         The member gets a ``recover`` file, as in a recovery. The file is valid only for the restored position, and
         expires after ``wait_timeout``.
         """
-        folder, host = data_folder(self._params), self._book.fleet[name]
+        folder = data_folder(self._params)
+        host = self._book.fleet[name]
         forget_positions(self._book.cluster, self._params.mariadb_cluster_name)
         write_order = sh(
             "cd @{folder} && read -r snapshot position < @{mark} && echo $position $(($(date +%s) + @{limit})) > recover.new "
@@ -236,7 +239,13 @@ class MemberOperations:
         if names:
             observed = self._observed.members
             self.synced |= SyncWait(
-                self._book, self._params, self._manager, observed, names, founder=founder, updating=updating
+                book=self._book,
+                params=self._params,
+                manager=self._manager,
+                before=observed,
+                names=names,
+                founder=founder,
+                updating=updating,
             ).wait()
 
     def wait_for_resume(self, within_s: int) -> None:
@@ -273,7 +282,7 @@ class MemberOperations:
         self.synced.clear()
         cluster = self._params.mariadb_cluster_name
         subset = stack_document(self._desired, names)
-        stack.deploy(self._book, self._manager, cluster, stack_document(self._desired), subset)
+        stack.deploy(self._book, self._manager, name=cluster, document=stack_document(self._desired), part=subset)
 
     def _remove_services(self, names: list[str]) -> None:
         services = [service_name(self._params, name) for name in names]

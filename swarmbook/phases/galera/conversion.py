@@ -105,7 +105,8 @@ class ConvertTables(Step[PendingConversions, Params]):
         if not params.mariadb_convert_tables:
             return PendingConversions({})
         for node in book.ready(params.members()):
-            host, service = book.fleet[node], service_name(params, node)
+            host = book.fleet[node]
+            service = service_name(params, node)
             if host.ask(query_probe(service, "SELECT JSON_ARRAY(@@read_only IN ('0', 'OFF'))", bool)) != (True,):
                 continue
             if (candidates := host.ask(unsafe_tables_probe(service))) is not None:

@@ -36,7 +36,8 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     Raises:
         WorldError: Members have data but none is serving, a port is in use, or a member is no longer listed.
     """
-    params, members = desired.params, observed.members
+    params = desired.params
+    members = observed.members
     if observed.unlisted_members:
         raise WorldError(
             f"{join_with_verb(observed.unlisted_members, 'still has a member, but is', 'still have members, but are')} no longer listed in "
@@ -67,11 +68,11 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     folder = (data_folder(params),)
     changes += [Change(name, Action.MAKE_FOLDER, folder) for name, member in members.items() if not member.folder]
     # Remove the markers that a failed bootstrap left. No member would accept them for a new bootstrap.
-    some_serve = any(member.synced for member in members.values())
+    serving = any(member.synced for member in members.values())
     changes += [
         Change(name, Action.WITHDRAW_MARK, folder)
         for name, member in members.items()
-        if member.has_marker or (member.restored and some_serve)
+        if member.has_marker or (member.restored and serving)
     ]
     # Update the member lists before any join, so that the others wait for the new member after an outage.
     listed = tuple(sorted(member_name(params, name) for name in (*members, *observed.left_out)))
@@ -81,7 +82,6 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
         if member.member_list != listed
     ]
     first = observed.bootstrap_node
-    serving = any(member.synced for member in members.values())
     if not serving:
         startup = _plan_startup(first, members, folder)
         if observed.has_served and any(change.action is Action.BOOTSTRAP for change in startup):

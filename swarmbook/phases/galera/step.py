@@ -80,14 +80,14 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         members = {name: replace(member, spec=specs.get(name, "")) for name, member in known.items()}
         members |= book.fleet.each(lambda host: host.ask(probes[host.name]), probes.keys() - known.keys())
         return Galera(
-            {name: members[name] for name in probes},
-            client.secrets(),
-            client.configs(),
-            _has_current_token(book),
-            tuple(sorted(set(specs) - {*params.members(), *params.without})),
-            tuple(sorted(set(specs) & set(params.without))),
-            bool(load_positions(book.cluster, params.mariadb_cluster_name)),
-            book.fleet.each(lambda host: host.ask(machine_probe(params)), probes)
+            members={name: members[name] for name in probes},
+            secrets=client.secrets(),
+            configs=client.configs(),
+            token=_has_current_token(book),
+            unlisted_members=tuple(sorted(set(specs) - {*params.members(), *params.without})),
+            left_out=tuple(sorted(set(specs) & set(params.without))),
+            has_served=bool(load_positions(book.cluster, params.mariadb_cluster_name)),
+            machines=book.fleet.each(lambda host: host.ask(machine_probe(params)), probes)
             if params.mariadb_sizing == "auto"
             else {},
         )
@@ -152,8 +152,8 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         cluster = wanted.params.mariadb_cluster_name
         manager = require_swarm(book)
         labels = {"swarmbook.galera": cluster}
-        stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, labels)
-        stack.create_configs(book, manager, todo.take(Action.CONFIG), wanted.settings, labels)
+        stack.create_secrets(book, manager, changes=todo.take(Action.SECRET), contents=wanted.secrets, labels=labels)
+        stack.create_configs(book, manager, changes=todo.take(Action.CONFIG), contents=wanted.settings, labels=labels)
         for change in todo.take(Action.TOKEN):
             token = _consul_token(book)
             assert change.name == token.name
@@ -167,23 +167,32 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         for name, member in seen.members.items():
             wsrep = member.wsrep or Wsrep("down", "down")
             is_bootstrap_node = name == first
-            mark = "there" if member.has_marker else "used up" if member.marker_consumed else "none"
+            if member.has_marker:
+                mark = "there"
+            elif member.marker_consumed:
+                mark = "used up"
+            else:
+                mark = "none"
             rows += [
                 equal(name, "member", "Synced, Primary", f"{wsrep.state}, {wsrep.component}"),
                 equal(name, "cluster size", len(seen.members), wsrep.size),
                 Check(
-                    name, "cluster state uuid", "one for all", wsrep.uuid or "none", len(uuids) == 1 and "" not in uuids
+                    name,
+                    "cluster state uuid",
+                    wanted="one for all",
+                    seen=wsrep.uuid or "none",
+                    ok=len(uuids) == 1 and "" not in uuids,
                 ),
                 Check(
                     name,
                     "got its data by",
-                    "bootstrap, SST or IST" if is_bootstrap_node else "a copy, SST or IST",
-                    member.transfer or "not in its log any more",
-                    not member.transfer or is_bootstrap_node or "bootstrap" not in member.transfer,
+                    wanted="bootstrap, SST or IST" if is_bootstrap_node else "a copy, SST or IST",
+                    seen=member.transfer or "not in its log any more",
+                    ok=not member.transfer or is_bootstrap_node or "bootstrap" not in member.transfer,
                 ),
                 # Only an unconsumed marker fails the check. A consumed marker stays on any node that has ever
                 # bootstrapped, unless its disk was replaced.
-                Check(name, "bootstrap mark", "used up, or none", mark, mark != "there"),
+                Check(name, "bootstrap mark", wanted="used up, or none", seen=mark, ok=mark != "there"),
             ]
         if seen.left_out:
             return rows
@@ -232,7 +241,8 @@ def _has_current_token(book: Book) -> bool | None:
     """Tell whether Consul has the members' current token and no old one. Return None if Consul does not respond."""
     try:
         with book.cluster.read_only():  # `observe` must not generate a token
-            token, known = _consul_token(book), list_tokens(book, book.ready()[0])
+            token = _consul_token(book)
+            known = list_tokens(book, book.ready()[0])
     except WorldError:
         return None
     return token.fingerprint in known and not has_replaced_token(token, known)

@@ -87,7 +87,14 @@ def state(book: Book) -> CheckTable:
                 plaintext = "accepted"
         except WorldError:
             plaintext = "refused"
-        return _MemberReport(status, status.get("Ssl_version", ""), flush, plaintext, version, read_only == "0")
+        return _MemberReport(
+            status=status,
+            tls_version=status.get("Ssl_version", ""),
+            flush_log_setting=flush,
+            plaintext_login=plaintext,
+            version=version,
+            writable=read_only == "0",
+        )
 
     reports = book.fleet.each(query_member, members)
     # Debian's build reports "11.8.6-MariaDB-0+deb13u1 from Debian".
@@ -102,7 +109,13 @@ def state(book: Book) -> CheckTable:
         rows += [
             equal(name, "wsrep_local_state_comment", "Synced", status["wsrep_local_state_comment"]),
             equal(name, "wsrep_cluster_size", len(members), status["wsrep_cluster_size"]),
-            Check(name, "wsrep_cluster_state_uuid", "one for all", status["wsrep_cluster_state_uuid"], len(uuids) == 1),
+            Check(
+                name,
+                "wsrep_cluster_state_uuid",
+                wanted="one for all",
+                seen=status["wsrep_cluster_state_uuid"],
+                ok=len(uuids) == 1,
+            ),
             equal(name, "wsrep_cluster_status", "Primary", status["wsrep_cluster_status"]),
             equal(
                 name,
@@ -113,13 +126,19 @@ def state(book: Book) -> CheckTable:
             Check(
                 name,
                 "TLS, certificate verified",
-                "TLSv1.2 or newer",
-                report.tls_version or "none",
-                report.tls_version in ("TLSv1.2", "TLSv1.3"),
+                wanted="TLSv1.2 or newer",
+                seen=report.tls_version or "none",
+                ok=report.tls_version in ("TLSv1.2", "TLSv1.3"),
             ),
             equal(name, "a login without TLS", "refused", report.plaintext_login),
             equal(name, "innodb_flush_log_at_trx_commit", 1, report.flush_log_setting),
-            Check(name, "versions, to know", "-", f"{versions[name]}, Galera {_galera_version(status)}", True),
+            Check(
+                name,
+                "versions, to know",
+                wanted="-",
+                seen=f"{versions[name]}, Galera {_galera_version(status)}",
+                ok=True,
+            ),
         ]
     if all(row.ok for row in rows):
         save_positions(
@@ -229,12 +248,12 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
             target[domain] = max(target.get(domain, 0), count)
 
     def poll() -> tuple[bool, list[str]]:
-        names = [
-            name
-            # Include gtid_slave_pos, because transactions that the replica filters out are in no binary log.
-            for name, position in gtid_positions("CONCAT_WS(',', @@gtid_binlog_pos, @@gtid_slave_pos)").items()
-            if any(position.get(domain, 0) < count for domain, count in target.items())
-        ]
+        # Include gtid_slave_pos, because transactions that the replica filters out are in no binary log.
+        applied = gtid_positions("CONCAT_WS(',', @@gtid_binlog_pos, @@gtid_slave_pos)")
+        names = []
+        for name, position in applied.items():
+            if any(position.get(domain, 0) < count for domain, count in target.items()):
+                names.append(name)
         return not names, names
 
     try:
@@ -247,12 +266,15 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
         equal("cluster", f"members that take writes while it follows {source}", "none", " ".join(writable) or "none"),
         *(
             Check(
-                name, "the source's transactions, by domain", expected, expected if name not in behind else "fewer",
-                name not in behind,
+                name,
+                "the source's transactions, by domain",
+                wanted=expected,
+                seen=expected if name not in behind else "fewer",
+                ok=name not in behind,
             )
             for name in cursors
         ),
-    ]  # fmt: skip
+    ]
 
 
 @look(hosts=_member_count, traces=f"the database {VERIFY_SCHEMA}, which held one test row from each writable member")
@@ -261,7 +283,8 @@ def replication(book: Book) -> CheckTable:
 
     The row is written on the writer if there is one, and otherwise on each member.
     """
-    members, timeout_s = book.params.members(), scaled(_WRITABLE_TIMEOUT_S, book.params.wait_timeout)
+    members = book.params.members()
+    timeout_s = scaled(_WRITABLE_TIMEOUT_S, book.params.wait_timeout)
     with contextlib.ExitStack() as stack:
         # Thread-safe, because each thread only appends to the stack's deque.
         connections = fan_out(lambda name: stack.enter_context(connect(book, name)), {name: name for name in members})
@@ -271,9 +294,12 @@ def replication(book: Book) -> CheckTable:
         writable = _wait_for_writable(cursors, timeout_s)
         # All members are writable without an endpoint. After notebook 20, only the writer is.
         writable_check = Check(
-            "cluster", "members that take writes", "all, or the writer alone", " ".join(writable) or "none",
-            len(writable) in (1, len(members))
-        )  # fmt: skip
+            "cluster",
+            "members that take writes",
+            wanted="all, or the writer alone",
+            seen=" ".join(writable) or "none",
+            ok=len(writable) in (1, len(members)),
+        )
         if not writable_check.ok:
             return CheckTable([writable_check])
         first = cursors[writable[0]]

@@ -168,7 +168,8 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             # Services that still use an old token receive the new token in the next step.
             delete_replaced_tokens(book, consul, made)
             if todo.take(Action.LOGIN):
-                host, container = book.fleet[seen.account.node], seen.account.container
+                host = book.fleet[seen.account.node]
+                container = seen.account.container
                 host.put(_SQL_FILE, create_account_sql(wanted.password_hash), mode=0o600)
                 host.run(
                     sh(
@@ -179,13 +180,12 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
                 )
 
     def verify(self, wanted: DesiredAccess, seen: AccessState) -> list[Check]:
-        login = (
-            "no such login"
-            if not seen.account.hash
-            else _AUTHENTICATION_LABEL
-            if seen.account.hash == wanted.password_hash
-            else "another"
-        )
+        if not seen.account.hash:
+            login = "no such login"
+        elif seen.account.hash == wanted.password_hash:
+            login = _AUTHENTICATION_LABEL
+        else:
+            login = "another"
         return [
             equal("cluster", f"{LOGIN}@'%' is let in by", _AUTHENTICATION_LABEL, login),
             *(

@@ -41,9 +41,10 @@ def pictures(book: Book) -> Table:
         for title, query, unit, label in CHARTS:
             found = client.query_range(query, _TIME_RANGE_S, step_s)
             now = time.time()
-            drawn = [
-                Curve(each.labels.get(label, ""), [(at - now, value) for at, value in each.points]) for each in found
-            ]
+            drawn = []
+            for each in found:
+                points = [(at - now, value) for at, value in each.points]
+                drawn.append(Curve(each.labels.get(label, ""), points))
             if drawn:
                 show_picture(draw_curves(drawn, title, unit), f"{title}: the table below")
             rows += [[title, curve.name, *_min_max_and_last(each)] for curve, each in zip(drawn, found)]

@@ -57,7 +57,7 @@ def prove(book: Book) -> CheckTable:
     rows.append(equal("cluster", "rules that fail", "none", ", ".join(broken) or "none"))
     # A firing alert does not fail this step: it shows that monitoring works.
     summary = "; ".join(f"{alert.name} {alert.node}".strip() for alert in firing)
-    rows.append(Check("cluster", "alerts that fire now", "any", summary or "none", True))
+    rows.append(Check("cluster", "alerts that fire now", wanted="any", seen=summary or "none", ok=True))
     for node, found in book.fleet.each(lambda host: host.ask(listeners_probe()), book.ready()).items():
         rows.append(equal(node, "what watches, on the node's own addresses", "nothing", ", ".join(found) or "nothing"))
     return CheckTable(rows)

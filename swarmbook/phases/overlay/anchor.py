@@ -89,7 +89,8 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
     name = "overlay anchor"
 
     def observe(self, book: Book) -> AnchorState:
-        engine, name = book.engine(require_swarm(book)), anchor_stack(book.params.overlay_network)
+        engine = book.engine(require_swarm(book))
+        name = anchor_stack(book.params.overlay_network)
         return AnchorState(stack.spec_hashes(engine, name).get(_SERVICE_NAME, ""), labelled_nodes(engine, name))
 
     def want(self, book: Book, seen: AnchorState) -> DesiredAnchor:

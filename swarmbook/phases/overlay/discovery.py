@@ -56,9 +56,8 @@ def ensure_discovery(book: Book, network: str, manager: Engine) -> None:
         answers = book.fleet.each(
             lambda host: host.ask(ping_probe(endpoints[host.name], targets[host.name], None), quiet=True), targets
         )
-        unreachable.difference_update(
-            (source, target) for source, answer in answers.items() for target, result in answer.items() if result.small
-        )
+        for source, answer in answers.items():
+            unreachable.difference_update((source, target) for target, result in answer.items() if result.small)
         if unreachable and time.monotonic() - since > _DISCOVERY_GRACE_S:
             name = choose_anchor_to_restart(unreachable, restarted)
             if not name or len(restarted) == _MAX_RESTARTS:

@@ -32,7 +32,8 @@ def endpoints_of(
 ) -> tuple[dict[str, OverlayEndpoint], dict[str, str]]:
     """Return a service's endpoints by node, and the known reasons why it is not running on other nodes."""
     names = {node.id: node.name for node in nodes}
-    endpoints, reasons = {}, {}
+    endpoints = {}
+    reasons = {}
     for task in tasks:
         node = names.get(task.node, "")
         if task.state == "running" and task.pid and network in task.addresses:
@@ -52,7 +53,8 @@ def wait_for_anchors(
     Raises:
         WaitTimeout: The anchor is not running on some node. The error gives the reason.
     """
-    nodes, names = manager.swarm_nodes(), book.ready()
+    nodes = manager.swarm_nodes()
+    names = book.ready()
     endpoints: dict[str, OverlayEndpoint] = {}
 
     def all_running() -> tuple[bool, str]:

@@ -31,7 +31,8 @@ _PING_COMMAND = (
 )
 #: ping's options for each expected outcome. The kernel rejects an oversized packet immediately, but ping -W would still
 #: wait for a reply. ping -w exits after one interval instead.
-_EXPECT_REPLY, _EXPECT_REJECTION = ("-W", "1"), ("-w", "1", "-i", "0.02")
+_EXPECT_REPLY = ("-W", "1")
+_EXPECT_REJECTION = ("-w", "1", "-i", "0.02")
 
 
 def ping_script(addresses: Mapping[str, str], mtu: int | None) -> Script:
@@ -42,18 +43,19 @@ def ping_script(addresses: Mapping[str, str], mtu: int | None) -> Script:
     sizes = {"small": _SMALL_PAYLOAD_BYTES}
     if mtu is not None:
         sizes |= {"full": mtu - _HEADER_BYTES, "more": mtu - _HEADER_BYTES + 1}
-    commands = [
-        sh(
-            _PING_COMMAND,
-            wait=_EXPECT_REJECTION if kind == "more" else _EXPECT_REPLY,
-            size=size,
-            address=address,
-            name=name,
-            what=kind,
-        )
-        for name, address in addresses.items()
-        for kind, size in sizes.items()
-    ]
+    commands = []
+    for name, address in addresses.items():
+        for kind, size in sizes.items():
+            commands.append(
+                sh(
+                    _PING_COMMAND,
+                    wait=_EXPECT_REJECTION if kind == "more" else _EXPECT_REPLY,
+                    size=size,
+                    address=address,
+                    name=name,
+                    what=kind,
+                )
+            )
     return lines(*commands, sh("wait"))
 
 

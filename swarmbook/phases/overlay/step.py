@@ -104,9 +104,16 @@ def swarm_network_probe(name: str) -> Probe[Network | None]:
         if not found:
             return None
         options = found[0]["Options"] or {}
-        underlay_mtu, encrypted = number(options.get(_MTU_OPTION, _DEFAULT_MTU), 1 << 20), _ENCRYPTED_OPTION in options
+        underlay_mtu = number(options.get(_MTU_OPTION, _DEFAULT_MTU), 1 << 20)
+        encrypted = _ENCRYPTED_OPTION in options
         subnet = network(found[0]["IPAM"]["Config"][0]["Subnet"])
-        return Network(name, subnet, container_mtu(underlay_mtu, encrypted), word(str(found[0]["Driver"])), encrypted)
+        return Network(
+            name=name,
+            subnet=subnet,
+            mtu=container_mtu(underlay_mtu, encrypted),
+            driver=word(str(found[0]["Driver"])),
+            encrypted=encrypted,
+        )
 
     return Probe(sh("docker network inspect @{name} 2>/dev/null | as network", name=name), read)
 
@@ -139,7 +146,7 @@ class CreateOverlay(Step[OverlayState, Network]):
         mtu = {name: found for name, (_, found, _) in seen.items()}
         esp = {name: found for name, (_, _, found) in seen.items()}
         engines = {node.name: node.engine for node in book.engine(manager).swarm_nodes() if node.name in seen}
-        return OverlayState(routes, mtu, find_network(book, manager), esp, engines)
+        return OverlayState(routes=routes, mtu=mtu, network=find_network(book, manager), esp=esp, engines=engines)
 
     def want(self, book: Book, seen: OverlayState) -> Network:
         return desired_network(book.params, seen)
@@ -189,7 +196,9 @@ class CreateOverlay(Step[OverlayState, Network]):
     def apply(self, book: Book, wanted: Network, seen: OverlayState, changes: list[Change]) -> None:
         with Todo(changes) as todo:
             for change in todo.take(Action.CREATE_NETWORK):
-                name, subnet, encrypted = change.name, change.subnet, change.options.split()
+                name = change.name
+                subnet = change.subnet
+                encrypted = change.options.split()
                 underlay_mtu = change.mtu + VXLAN_BYTES + (ESP_BYTES if encrypted else 0)
                 options = [f"{_MTU_OPTION}={underlay_mtu}", *encrypted]
                 book.fleet[require_swarm(book)].run(

@@ -82,11 +82,10 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
         return desired_disks(book.params, seen)
 
     def plan(self, wanted: DesiredDisks, seen: Mapping[str, Disk]) -> list[Change]:
-        return [
-            change
-            for name, target in wanted.targets.items()
-            for change in _plan_disk(wanted.params, name, target, seen[name])
-        ]
+        changes: list[Change] = []
+        for name, target in wanted.targets.items():
+            changes += _plan_disk(wanted.params, name, target, seen[name])
+        return changes
 
     def apply(self, book: Book, wanted: DesiredDisks, seen: Mapping[str, Disk], changes: list[Change]) -> None:
         refuse_unknown(changes, DISK_COMMANDS)
@@ -103,7 +102,9 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
         rows: list[Check] = []
         for name, disk in seen.items():
             if name not in wanted.targets:
-                rows.append(Check(name, f"under {MOUNT_POINT}", "left alone", disk.current_filesystem, True))
+                rows.append(
+                    Check(name, f"under {MOUNT_POINT}", wanted="left alone", seen=disk.current_filesystem, ok=True)
+                )
                 continue
             layout = wanted.targets[name].layout
             whole_disk = disk.content == layout.layers[1:]
@@ -148,11 +149,14 @@ def keeps_existing_filesystem(params: Params, name: str, disk: Disk) -> bool:
 def _desired_disk(params: Params, name: str, disk: Disk) -> DesiredDisk:
     _require_second_disk(name, disk)
     layout = _choose_layout(params, name, disk)
-    whole_disk, content, unfinished = disk.ignores_partitions, disk.content, disk.unfinished
+    whole_disk = disk.ignores_partitions
+    content = disk.content
+    unfinished = disk.unfinished
     wipe = bool(content) and layout not in layouts.matching_layouts(content)
     if wipe:
         _require_wipe_allowed(params, name, disk)
-        content, unfinished = (), False
+        content = ()
+        unfinished = False
     elif content and content[0] != layouts.PARTITION_TABLE:
         # Keep the existing layout without a partition table. It was created when the kernel did not support partitions.
         whole_disk = True
@@ -163,7 +167,8 @@ def _desired_disk(params: Params, name: str, disk: Disk) -> DesiredDisk:
 
 
 def _plan_disk(params: Params, name: str, target: DesiredDisk, disk: Disk) -> list[Change]:
-    layout, device = target.layout, disk.device
+    layout = target.layout
+    device = disk.device
     changes = []
     if target.wipe:
         changes.append(Change(name, Action.WIPE_DISK, (device, *disk.content), Word.DESTROY))
@@ -253,10 +258,18 @@ def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
     entered = disk.fstab == layouts.fstab_options(layout)
     return [
         equal(name, "mounted at", MOUNT_POINT, at),
-        Check(name, "mount options", layout.options, disk.options, layout.has_mount_options(disk.options)),
-        Check(name, "in fstab by UUID", disk.uuid, disk.uuid if entered else disk.fstab or "no", entered),
         Check(
-            name, "engine waits for it", "yes", "yes" if disk.has_mount_dependency else "no", disk.has_mount_dependency
+            name, "mount options", wanted=layout.options, seen=disk.options, ok=layout.has_mount_options(disk.options)
+        ),
+        Check(
+            name, "in fstab by UUID", wanted=disk.uuid, seen=disk.uuid if entered else disk.fstab or "no", ok=entered
+        ),
+        Check(
+            name,
+            "engine waits for it",
+            wanted="yes",
+            seen="yes" if disk.has_mount_dependency else "no",
+            ok=disk.has_mount_dependency,
         ),
     ]
 

@@ -207,27 +207,31 @@ class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):
     def verify(self, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Check]:
         rows = []
         for host, system in seen.items():
-            packages, missing = " ".join(wanted.packages[host]), wanted.missing_packages(host, system)
+            packages = " ".join(wanted.packages[host])
+            missing = wanted.missing_packages(host, system)
             actual = f"missing: {' '.join(missing)}" if missing else packages
-            rows.append(Check(host, f"packages ({system.name})", packages, actual, not missing))
+            rows.append(Check(host, f"packages ({system.name})", wanted=packages, seen=actual, ok=not missing))
             if wanted.update:
                 rows.append(equal(host, "updates waiting", 0, system.updates))
         return rows
 
     def materials(self, book: Book, wanted: DesiredSoftware, seen: Mapping[str, System]) -> list[Material]:
         def host_materials(host: Host) -> list[Material]:
-            family, release = wanted.families[host.name], seen[host.name].release
+            family = wanted.families[host.name]
+            release = seen[host.name].release
             versions = host.ask(
                 _package_versions_probe(family, wanted.packages[host.name]), timeout_s=book.params.wait_timeout
             )
-            id, kind = release.get("ID", ""), MaterialKind.DEB if family.name == "debian" else MaterialKind.RPM
+            id = release.get("ID", "")
+            kind = MaterialKind.DEB if family.name == "debian" else MaterialKind.RPM
             # Debian testing has no version number.
             system = parse_deployed_software(
                 host.name, MaterialKind.SERVER, id, release.get("VERSION_ID") or release.get("VERSION_CODENAME", "none")
             )
             return [system, *(parse_deployed_software(host.name, kind, *package, origin=id) for package in versions)]
 
-        return [material for rows in book.fleet.each(host_materials, seen).values() for material in rows]
+        materials = book.fleet.each(host_materials, seen)
+        return [material for rows in materials.values() for material in rows]
 
     def assume(self, ahead: Forecast, params: Params, seen: Mapping[str, System] | None) -> Mapping[str, System]:
         # Assume that a machine that does not exist yet is a Debian system with none of the packages.

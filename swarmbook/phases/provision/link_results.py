@@ -65,10 +65,11 @@ class LinkTestTracker:
         tests_by_target = {
             name: self._tests_against(name, listening.get(name, ()), busy.get(name, ())) for name in addresses
         }
-        self.pending: dict[str, set[LinkTest]] = {
-            name: {test for other in addresses if other != name for test in tests_by_target[other]}
-            for name in addresses
-        }
+        self.pending: dict[str, set[LinkTest]] = {name: set() for name in addresses}
+        for name in addresses:
+            for other in addresses:
+                if other != name:
+                    self.pending[name].update(tests_by_target[other])
         self._inconclusive: set[tuple[str, LinkTest]] = set()
         self.full_size_arrived: dict[str, dict[str, bool]] = {name: {} for name in addresses}
         self._all_tests = {name: frozenset(tries) for name, tries in self.pending.items()}
@@ -126,11 +127,10 @@ class LinkTestTracker:
         for test in self.pending[name]:
             if test.protocol != "full":
                 blocked[test.target].add((test.protocol, test.port))
-        closed = {
-            other: tuple(port for port in ports if (port.protocol, port.number) in blocked[other])
-            for other in self.pending
-            if other in blocked
-        }
+        closed = {}
+        for other in self.pending:
+            if other in blocked:
+                closed[other] = tuple(port for port in ports if (port.protocol, port.number) in blocked[other])
         conclusive = Counter(
             test.target
             for test in self._all_tests[name]

@@ -228,7 +228,9 @@ def check_links(
     if len(nodes) < 2:
         return {node.name: LinkResults(mtu=mtu[node.name]) for node in nodes}
     addresses = {node.name: node.private_address for node in nodes}
-    free = {name: [port for port in ports if port not in busy[name] and name not in used] for name in addresses}
+    free = {}
+    for name in addresses:
+        free[name] = [port for port in ports if port not in busy[name] and name not in used]
     listeners: dict[str, NodeListeners] = {}
 
     def listen(host: Host) -> None:
@@ -250,10 +252,10 @@ def check_links(
         def run_tests(host: Host) -> RoundResults:
             probe = _link_tests_probe(
                 host.name,
-                sorted(links.pending[host.name]),
-                addresses,
-                mtu[host.name],
-                int(scaled(_IDLE_TIMEOUT_S, timeout_s)),
+                tests=sorted(links.pending[host.name]),
+                addresses=addresses,
+                mtu=mtu[host.name],
+                idle_timeout_s=int(scaled(_IDLE_TIMEOUT_S, timeout_s)),
             )
             return host.ask(probe, timeout_s=timeout_s, quiet=True)
 

@@ -82,7 +82,9 @@ def preflight_checks(
                 params, node, all_facts[other.name], link_results[node.name].closed_ports.get(other.name)
             )
         }
-        rows += _link_checks(params, node, nodes, link_results[node.name], not_yet_admitted)
+        rows += _link_checks(
+            params, node, nodes, link_results=link_results[node.name], not_yet_admitted=not_yet_admitted
+        )
     return rows
 
 
@@ -104,27 +106,29 @@ def _platform_checks(params: Params, node: Node, facts: NodeFacts, architecture:
         _check_with_fix(
             node,
             "packet filtering",
-            "supported by the kernel",
-            "not supported" if netfilter else "nothing is known to be missing",
-            not netfilter,
-            "; ".join(netfilter),
+            expected="supported by the kernel",
+            actual="not supported" if netfilter else "nothing is known to be missing",
+            ok=not netfilter,
+            fix="; ".join(netfilter),
         ),
-        _check_with_fix(node, "Docker version", f"{OLDEST_ENGINE} or later", engine, not problem, problem),
+        _check_with_fix(
+            node, "Docker version", expected=f"{OLDEST_ENGINE} or later", actual=engine, ok=not problem, fix=problem
+        ),
         _check_with_fix(
             node,
             "CPU architecture",
-            "the same on all nodes",
-            facts.architecture,
-            facts.architecture == architecture,
-            f"all nodes run the same images, so replace this host with an {architecture} host",
+            expected="the same on all nodes",
+            actual=facts.architecture,
+            ok=facts.architecture == architecture,
+            fix=f"all nodes run the same images, so replace this host with an {architecture} host",
         ),
         _check_with_fix(
             node,
             "cluster on this host",
-            f"none, or {params.cluster}",
-            facts.owning_cluster or "no record",
-            facts.owning_cluster in ("", params.cluster),
-            f"use another host; if that cluster no longer uses this one: swarmbook ssh {node.name} rm /etc/swarmbook/cluster",
+            expected=f"none, or {params.cluster}",
+            actual=facts.owning_cluster or "no record",
+            ok=facts.owning_cluster in ("", params.cluster),
+            fix=f"use another host; if that cluster no longer uses this one: swarmbook ssh {node.name} rm /etc/swarmbook/cluster",
         ),
     ]
 
@@ -153,16 +157,18 @@ def _inter_node_ports(params: Params) -> list[Port]:
 def _check_with_fix(
     node: Node, name: str, expected: str, actual: str, ok: bool, fix: str, code: Code = Code.CHECK_FAILED
 ) -> Check:
-    return Check(node.name, name, expected, actual if ok else f"{actual}; {fix}", ok, code)
+    return Check(node.name, name, wanted=expected, seen=actual if ok else f"{actual}; {fix}", ok=ok, code=code)
 
 
 def _system_checks(node: Node, facts: NodeFacts) -> list[Check]:
     system = facts.release.get("PRETTY_NAME", "unknown")
     try:
         family_of(node.name, facts.release)
-        supported, fix = True, ""
+        supported = True
+        fix = ""
     except WorldError as error:
-        supported, fix = False, error.wanted or ""
+        supported = False
+        fix = error.wanted or ""
     lacking = sorted({"overlay", "VXLAN"} - facts.kernel_features)
     consequences = {
         "IPVS": "no virtual IPs, which swarmbook does not use",
@@ -177,29 +183,29 @@ def _system_checks(node: Node, facts: NodeFacts) -> list[Check]:
         _check_with_fix(
             node,
             "system",
-            "one that the book knows, with systemd",
-            system,
-            supported and facts.init_process == "systemd",
-            fix or f"PID 1 is {facts.init_process}",
+            expected="one that the book knows, with systemd",
+            actual=system,
+            ok=supported and facts.init_process == "systemd",
+            fix=fix or f"PID 1 is {facts.init_process}",
         ),
         _check_with_fix(
             node,
             "kernel",
-            "overlay, VXLAN",
-            f"without {', '.join(lacking)}" if lacking else "overlay, VXLAN",
-            not lacking,
-            f"run modprobe -a {' '.join(name.lower() for name in lacking)}, "
+            expected="overlay, VXLAN",
+            actual=f"without {', '.join(lacking)}" if lacking else "overlay, VXLAN",
+            ok=not lacking,
+            fix=f"run modprobe -a {' '.join(name.lower() for name in lacking)}, "
             "or install a kernel with these modules (Ubuntu: linux-modules-extra-$(uname -r))",
         ),
-        Check(node.name, "kernel, to know", "-", ", ".join(notes), True),
+        Check(node.name, "kernel, to know", wanted="-", seen=", ".join(notes), ok=True),
         *(
             [
                 Check(
                     node.name,
                     "packages, to know",
-                    "-",
-                    f"{facts.package_manager_user} is running; notebooks 02 and 03 wait for it",
-                    True,
+                    wanted="-",
+                    seen=f"{facts.package_manager_user} is running; notebooks 02 and 03 wait for it",
+                    ok=True,
                 )
             ]
             if facts.package_manager_user
@@ -208,25 +214,26 @@ def _system_checks(node: Node, facts: NodeFacts) -> list[Check]:
         _check_with_fix(
             node,
             "free disk",
-            "2 GiB or more on /",
-            format_size(facts.free_bytes),
-            facts.free_bytes >= _MIN_FREE_BYTES,
-            "free some disk space",
+            expected="2 GiB or more on /",
+            actual=format_size(facts.free_bytes),
+            ok=facts.free_bytes >= _MIN_FREE_BYTES,
+            fix="free some disk space",
         ),
     ]
 
 
 def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, NodeFacts]) -> list[Check]:
-    facts, others = all_facts[node.name], [other for other in nodes if other.name != node.name]
+    facts = all_facts[node.name]
+    others = [other for other in nodes if other.name != node.name]
     barred = ", ".join(f"{port} ({why})" for port, why in facts.forwarding_refused)
     forwarded = [
         _check_with_fix(
             node,
             "SSH forwards connections",
-            "to the engine's API and Consul's",
-            f"not to {barred}" if barred else "to both",
-            not barred,
-            "set AllowTcpForwarding local in sshd_config, remove any PermitOpen, "
+            expected="to the engine's API and Consul's",
+            actual=f"not to {barred}" if barred else "to both",
+            ok=not barred,
+            fix="set AllowTcpForwarding local in sshd_config, remove any PermitOpen, "
             "restrict or no-port-forwarding that blocks these ports, then: systemctl reload ssh",
             code=Code.FORWARDING_REFUSED,
         )
@@ -247,76 +254,78 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
         for name, offset in ahead.items()
         if abs(offset) > _MAX_SKEW_S + facts.clock_offset[1] + all_facts[name].clock_offset[1]
     }
+    if node.private_address in facts.addresses:
+        own_address = f"{node.private_address} on {facts.addresses[node.private_address]}"
+    else:
+        own_address = f"{node.private_address} is not among {', '.join(facts.addresses)}"
+    if skewed:
+        peer_skew = ", ".join(
+            f"{abs(offset):.1f} s {'ahead of' if offset > 0 else 'behind'} {name}" for name, offset in skewed.items()
+        )
+    else:
+        skews = [
+            (abs(offset), facts.clock_offset[1] + all_facts[name].clock_offset[1]) for name, offset in ahead.items()
+        ]
+        peer_skew = _describe_skew(max(skews, default=(0, 0)))
+    if skewed_from_here:
+        direction = "ahead of" if facts.clock_offset[0] > 0 else "behind"
+        local_skew = f"{abs(facts.clock_offset[0]):.0f} s {direction} this computer"
+    else:
+        local_skew = _describe_skew(facts.clock_offset)
     return [
         *(forwarded if node.tunnel else []),
-        Check(node.name, "hostname", "-", facts.hostname.split(".")[0], True),
+        Check(node.name, "hostname", wanted="-", seen=facts.hostname.split(".")[0], ok=True),
         _check_with_fix(
             node,
             "a machine of its own",
-            "unique address and host key",
-            f"the same as {', '.join(duplicates)}"
+            expected="unique address and host key",
+            actual=f"the same as {', '.join(duplicates)}"
             if duplicates
             else f"shared with none of {format_count(len(others), 'node')}",
-            not duplicates,
-            "check whether the host is listed twice; if it is a clone: rm /etc/ssh/ssh_host_*; ssh-keygen -A",
+            ok=not duplicates,
+            fix="check whether the host is listed twice; if it is a clone: rm /etc/ssh/ssh_host_*; ssh-keygen -A",
         ),
         _check_with_fix(
             node,
             "address among the nodes",
-            "one of its own",
-            f"{node.private_address} on {facts.addresses[node.private_address]}"
-            if node.private_address in facts.addresses
-            else f"{node.private_address} is not among {', '.join(facts.addresses)}",
-            node.private_address in facts.addresses,
-            f"private_addresses: [{node.name}=ADDRESS]",
+            expected="one of its own",
+            actual=own_address,
+            ok=node.private_address in facts.addresses,
+            fix=f"private_addresses: [{node.name}=ADDRESS]",
         ),
         Check(
             node.name,
             "names of the others",
-            "-",
-            ", ".join(f"{name} resolves to {address}" for name, address in elsewhere.items())
+            wanted="-",
+            seen=", ".join(f"{name} resolves to {address}" for name, address in elsewhere.items())
             or f"{len(facts.resolved_names)} theirs, {len(others) - len(facts.resolved_names)} unknown",
-            True,
+            ok=True,
         ),
         Check(
             node.name,
             "name servers, to know",
-            "-",
-            f"no DNS response within {DNS_TIMEOUT_S} s for {', '.join(facts.timed_out_names)}: downloads will fail; check /etc/resolv.conf"
+            wanted="-",
+            seen=f"no DNS response within {DNS_TIMEOUT_S} s for {', '.join(facts.timed_out_names)}: downloads will fail; check /etc/resolv.conf"
             if facts.timed_out_names
             else f"{format_count(len(others), 'name')} asked, each answered within {DNS_TIMEOUT_S} s",
-            True,
+            ok=True,
         ),
         _check_with_fix(
             node,
             "clock",
-            f"within {_MAX_SKEW_S:g} s of the others'",
-            ", ".join(
-                f"{abs(offset):.1f} s {'ahead of' if offset > 0 else 'behind'} {name}"
-                for name, offset in skewed.items()
-            )
-            or _describe_skew(
-                max(
-                    (
-                        (abs(offset), facts.clock_offset[1] + all_facts[name].clock_offset[1])
-                        for name, offset in ahead.items()
-                    ),
-                    default=(0, 0),
-                )
-            ),
-            not skewed,
-            "run timedatectl set-ntp true, or install chrony",
+            expected=f"within {_MAX_SKEW_S:g} s of the others'",
+            actual=peer_skew,
+            ok=not skewed,
+            fix="run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
         ),
         _check_with_fix(
             node,
             "clock, from here",
-            f"within {_MAX_LOCAL_SKEW_S:g} s of this computer's",
-            f"{abs(facts.clock_offset[0]):.0f} s {'ahead of' if facts.clock_offset[0] > 0 else 'behind'} this computer"
-            if skewed_from_here
-            else _describe_skew(facts.clock_offset),
-            not skewed_from_here,
-            "synchronize the clocks of this computer and the nodes: run timedatectl set-ntp true, or install chrony",
+            expected=f"within {_MAX_LOCAL_SKEW_S:g} s of this computer's",
+            actual=local_skew,
+            ok=not skewed_from_here,
+            fix="synchronize the clocks of this computer and the nodes: run timedatectl set-ntp true, or install chrony",
             code=Code.CLOCKS_DIFFER,
         ),
     ]
@@ -342,14 +351,23 @@ def _subnet_checks(params: Params, node: Node, all_facts: Mapping[str, NodeFacts
         return []
     configured = (*params.mariadb_clients, params.dns_primary, params.dns_secondary)
     outside = Networks(remote=tuple(each for each in configured if each and ":" not in each))
-    everywhere, subnets = [outside, *(facts.networks for facts in all_facts.values())], params.subnets()
+    everywhere = [outside, *(facts.networks for facts in all_facts.values())]
+    subnets = params.subnets()
     rows = []
     for parameter, subnet in subnets.items():
         conflict = all_facts[node.name].networks.conflict(subnet) or outside.conflict(subnet)
         actual = f"{subnet} conflicts with {conflict}" if conflict else f"{subnet} is free"
         advice = subnet_advice(parameter, subnets, everywhere) if conflict else ""
         rows.append(
-            _check_with_fix(node, parameter, "not used by other hosts", actual, not conflict, advice, Code.SUBNET_TAKEN)
+            _check_with_fix(
+                node,
+                parameter,
+                expected="not used by other hosts",
+                actual=actual,
+                ok=not conflict,
+                fix=advice,
+                code=Code.SUBNET_TAKEN,
+            )
         )
     return rows
 
@@ -363,15 +381,20 @@ def _port_checks(params: Params, node: Node, facts: NodeFacts) -> list[Check]:
     }
     holders = ", ".join(f"{port} ({port.what}) by {process}" for port, process in foreign.items())
     free = len(cluster_ports(params)) - len(taken)
-    summary = f"held: {holders}" if foreign else f"{free} free" + (f", {len(taken)} used by swarmbook" if taken else "")
+    if foreign:
+        summary = f"held: {holders}"
+    elif taken:
+        summary = f"{free} free, {len(taken)} used by swarmbook"
+    else:
+        summary = f"{free} free"
     return [
         _check_with_fix(
             node,
             "ports",
-            "free, or the book's own",
-            summary,
-            not foreign,
-            "stop the process that uses the port (ss -lntup lists it), or choose another port if it has a parameter",
+            expected="free, or the book's own",
+            actual=summary,
+            ok=not foreign,
+            fix="stop the process that uses the port (ss -lntup lists it), or choose another port if it has a parameter",
             code=Code.PORT_HELD,
         )
     ]
@@ -409,10 +432,12 @@ def _link_checks(
         _check_with_fix(
             node,
             "ports of the others",
-            "reached",
-            "not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items()) if closed else summary,
-            not closed,
-            f"allow these ports from {node.private_address} to {', '.join(others[name] for name in closed)} in the "
+            expected="reached",
+            actual="not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items())
+            if closed
+            else summary,
+            ok=not closed,
+            fix=f"allow these ports from {node.private_address} to {', '.join(others[name] for name in closed)} in the "
             "hosts' firewalls and in any security group. "
             f"A host's firewall must also allow {', '.join(map(str, for_containers))} from docker0 and docker_gwbridge",
             code=Code.PORTS_CLOSED,
@@ -427,10 +452,10 @@ def _link_checks(
             _check_with_fix(
                 node,
                 "MTU to the others",
-                f"{link_results.mtu} bytes pass whole",
-                f"not to {', '.join(split)}" if split else passes,
-                not split or 0 < params.overlay_mtu < link_results.mtu - 50,
-                "fix the MTU of the link between the nodes, or set overlay_mtu to the path MTU minus 50",
+                expected=f"{link_results.mtu} bytes pass whole",
+                actual=f"not to {', '.join(split)}" if split else passes,
+                ok=not split or 0 < params.overlay_mtu < link_results.mtu - 50,
+                fix="fix the MTU of the link between the nodes, or set overlay_mtu to the path MTU minus 50",
                 code=Code.PACKETS_TOO_LARGE,
             )
         )
@@ -460,12 +485,12 @@ def preflight(book: Book) -> CheckTable:
     # its swarm would not come up.
     link_results = check_links(
         book.fleet,
-        testable,
-        ports,
-        busy,
-        mtu,
-        {name: facts.boot_id for name, facts in all_facts.items()},
-        [name for name, facts in all_facts.items() if facts.set_up_before],
+        nodes=testable,
+        ports=ports,
+        busy=busy,
+        mtu=mtu,
+        kernels={name: facts.boot_id for name, facts in all_facts.items()},
+        used=[name for name, facts in all_facts.items() if facts.set_up_before],
         timeout_s=book.params.wait_timeout,
     )
     rows = preflight_checks(

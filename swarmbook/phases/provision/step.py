@@ -255,7 +255,11 @@ class ProvideMachines(Step[MachinesState, DesiredMachines]):
         for name in wanted.names:
             machine = states.get(name)
             found = f"{machine.word}: {machine.id}, {machine.private_address}" if machine else "absent"
-            rows.append(Check(name, "machine", "running", found, machine is not None and machine.word == "running"))
+            rows.append(
+                Check(
+                    name, "machine", wanted="running", seen=found, ok=machine is not None and machine.word == "running"
+                )
+            )
         return rows
 
     def assume(self, ahead: Forecast, params: Params, seen: MachinesState | None) -> MachinesState:
@@ -359,7 +363,7 @@ def reach(book: Book) -> CheckTable:
     expected = "with the pinned host key, as root"
     return CheckTable(
         [
-            Check(name, "logs in", expected, f"{user}, {kernel}", user == "root")
+            Check(name, "logs in", wanted=expected, seen=f"{user}, {kernel}", ok=user == "root")
             for name, (user, kernel) in logins.items()
         ]
     )

@@ -173,7 +173,9 @@ def lost_transactions(members: Mapping[str, MemberState], known: Mapping[str, Po
     """Count the transactions that are lost if the cluster continues from the named member, which has a position."""
     position = members[name].position
     assert position is not None
-    highest, counted, uncounted = position.seqno, [], []
+    highest = position.seqno
+    counted = []
+    uncounted = []
     for other, member in members.items():
         other_position = member.as_data.position
         if other == name or other_position == NO_POSITION:
@@ -207,11 +209,21 @@ def _verdict_for(members: Mapping[str, MemberState], chosen: str, why: str, loss
     assert position is not None
     behind = {
         name: position.seqno - member.position.seqno
-        if loss is None and member.as_data.condition is DatadirCondition.SOUND
-        and member.position and member.position.uuid == position.uuid
+        if loss is None
+        and member.as_data.condition is DatadirCondition.SOUND
+        and member.position
+        and member.position.uuid == position.uuid
         else None
         for name, member in members.items()
         if name != chosen and member.reachable
-    }  # fmt: skip
+    }
     running = [name for name, member in members.items() if member.running_non_primary and not member.supervised]
-    return Verdict(chosen, chosen in running, why, (), behind, tuple(name for name in running if name != chosen), loss)
+    return Verdict(
+        chosen=chosen,
+        promote_running=chosen in running,
+        why=why,
+        refused=(),
+        behind=behind,
+        legacy_non_primary=tuple(name for name in running if name != chosen),
+        loss=loss,
+    )

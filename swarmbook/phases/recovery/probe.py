@@ -57,7 +57,8 @@ def parse_member_state(facts: Facts) -> MemberState:
     serves = wsrep.get("cluster_status") == "Primary" and wsrep.get("ready") is True
     if serves or wsrep.get("connected") is True:
         return replace(member, position=_running_position(wsrep), serves=serves, running_non_primary=not serves)
-    uuid, seqno = state.get("uuid", NO_POSITION.uuid), state.get("seqno", "-1")
+    uuid = state.get("uuid", NO_POSITION.uuid)
+    seqno = state.get("seqno", "-1")
     if not re.fullmatch(UUID, uuid):
         raise ValueError(f"invalid UUID: {uuid[:80]!r}")
     clean = uuid != NO_POSITION.uuid and seqno != "-1"
@@ -99,7 +100,8 @@ def _parse_json_object(text: str) -> Mapping[str, Any]:
 
 
 def _running_position(wsrep: Mapping[str, Any]) -> Position | None:
-    uuid, seqno = str(wsrep.get("cluster_state_uuid", "")), wsrep.get("last_committed")
+    uuid = str(wsrep.get("cluster_state_uuid", ""))
+    seqno = wsrep.get("last_committed")
     return Position(uuid, seqno) if re.fullmatch(UUID, uuid) and isinstance(seqno, int) and seqno >= 0 else None
 
 

@@ -50,13 +50,12 @@ def describe_member(member: MemberState) -> str:
     if member.unreadable:
         return "its server cannot determine its position; its log gives the reason"
     stopped = "stopped cleanly" if member.clean else "did not stop cleanly"
-    how = (
-        "running, not Primary"
-        if member.running_non_primary
-        else "Galera marked the data unsafe"
-        if member.unsafe
-        else stopped
-    )
+    if member.running_non_primary:
+        how = "running, not Primary"
+    elif member.unsafe:
+        how = "Galera marked the data unsafe"
+    else:
+        how = stopped
     return f"{member.position or 'position unknown'}{member.gtid and f' (GTID {member.gtid})'}; {how}"
 
 
@@ -119,9 +118,13 @@ class Recover(Step[Outage, Verdict]):
             Change(
                 wanted.chosen,
                 Action.RECOVER,
-                (str(chosen.position), "living" if wanted.promote_running else "stopped", *([lost] if lost else [])),
-                Word.LOSE if lost else None,
-                wanted.why,
+                things=(
+                    str(chosen.position),
+                    "living" if wanted.promote_running else "stopped",
+                    *([lost] if lost else []),
+                ),
+                word=Word.LOSE if lost else None,
+                because=wanted.why,
             )
         ]
         changes += [
@@ -147,13 +150,18 @@ class Recover(Step[Outage, Verdict]):
     def verify(self, wanted: Verdict, seen: Outage) -> list[Check]:
         serving = {name: member for name, member in seen.members.items() if member.serves}
         uuids = {member.position.uuid for member in serving.values() if member.position}
-        rows = [
-            equal(name, "its member", "serves", "serves" if member.serves else describe_member(member))
-            if member.reachable
-            else Check(name, "its member", "joins when its node is back", describe_member(member), True)
-            for name, member in seen.members.items()
-        ]
-        return [*rows, Check("cluster", "histories", "one", str(len(uuids)), len(uuids) == 1)] if serving else rows
+        rows = []
+        for name, member in seen.members.items():
+            if member.reachable:
+                check = equal(name, "its member", "serves", "serves" if member.serves else describe_member(member))
+            else:
+                check = Check(
+                    name, "its member", wanted="joins when its node is back", seen=describe_member(member), ok=True
+                )
+            rows.append(check)
+        if serving:
+            rows.append(Check("cluster", "histories", wanted="one", seen=str(len(uuids)), ok=len(uuids) == 1))
+        return rows
 
 
 recover = Recover()
@@ -161,12 +169,11 @@ recover = Recover()
 
 def _undecided_error(wanted: Verdict, seen: Outage) -> WorldError:
     """Build the error that lists everything an operator needs to choose a member."""
-    choices = [
-        f"{name} would lose {loss}: {loss.why}"
-        for name, member in seen.members.items()
-        if member.usable
-        for loss in [lost_transactions(seen.members, seen.known_positions, name)]
-    ]
+    choices = []
+    for name, member in seen.members.items():
+        if member.usable:
+            loss = lost_transactions(seen.members, seen.known_positions, name)
+            choices.append(f"{name} would lose {loss}: {loss.why}")
     return WorldError(
         f"no member is certain to have every commit: {'; '.join(wanted.refused)}",
         where=", ".join(seen.members),
@@ -201,7 +208,9 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
 
     All servers are kept stopped meanwhile, so that the other members cannot resume on their own.
     """
-    name, folder, limit = wanted.chosen, data_folder(book.params), book.params.wait_timeout
+    name = wanted.chosen
+    folder = data_folder(book.params)
+    limit = book.params.wait_timeout
     reached = [node for node, member in seen.members.items() if member.reachable]
     hold = sh("[ ! -d @{folder} ] || echo $(($(date +%s) + @{limit})) > @{folder}/hold", folder=folder, limit=2 * limit)
     try:

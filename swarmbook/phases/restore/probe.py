@@ -78,13 +78,13 @@ def parse_data_directory(facts: Facts) -> DataDirectory:
         *([f"and {len(names) - _MAX_SCHEMAS_SHOWN} more"] if len(names) > _MAX_SCHEMAS_SHOWN else []),
     )
     return DataDirectory(
-        "folder" in flags,
-        "data" in flags,
-        "founded" in flags,
-        word("".join(facts["mark"])),
-        shown,
-        max((number(each, 999_999) for each in facts["replaced"] if each), default=0),
-        number("".join(facts["free"])),
-        any(facts["running"]),
-        line(" ".join(facts.get("reached", ()))),
+        folder="folder" in flags,
+        data="data" in flags,
+        bootstrapped="founded" in flags,
+        restore_marker=word("".join(facts["mark"])),
+        databases=shown,
+        replaced=max((number(each, 999_999) for each in facts["replaced"] if each), default=0),
+        free=number("".join(facts["free"])),
+        running=any(facts["running"]),
+        replayed_to=line(" ".join(facts.get("reached", ()))),
     )

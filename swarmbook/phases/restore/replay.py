@@ -89,12 +89,13 @@ def replay(
     Raises:
         WorldError: A segment is damaged or cannot be replayed. The folder is then removed.
     """
-    host, cleanup = book.fleet[node], cleanup_command(name, folder)
+    host = book.fleet[node]
+    cleanup = cleanup_command(name, folder)
     try:
-        used = _check_backup_position(book.params, host, plan, image, name, folder)
-        fetched, reached = _fetch(book, restic, host, plan, used, image, name, folder)
+        used = _check_backup_position(book.params, host, plan, image=image, name=name, folder=folder)
+        fetched, reached = _fetch(book, restic, host, plan=plan, used=used, image=image, name=name, folder=folder)
         if fetched:
-            _apply(book, host, plan, fetched, image, name, folder)
+            _apply(book, host, plan, logs=fetched, image=image, name=name, folder=folder)
         host.run(sh("rm -rf @{logs}", logs=f"{folder}/{LOGS_FOLDER}"))
     except CommandFailed as error:
         host.run(cleanup, check=False)
@@ -119,7 +120,7 @@ def restored_position_probe(params: Params, name: str, folder: str, image: str) 
 
     The result has the form ``UUID:SEQNO,GTID``, or is empty if the engine reports no transaction.
     """
-    command_line = last_transaction_command(params, name, folder, image, BACKUP_SETTINGS)
+    command_line = last_transaction_command(params, name, folder, image=image, include=BACKUP_SETTINGS)
 
     def read(facts: Facts) -> str:
         output = "".join(facts["position"]).strip()
@@ -177,10 +178,14 @@ def _fetch(
         host.run(make_dirs)
         reader = Reader(plan.source, after=part.after, through=part.through, before=plan.before)
         unpack = container_command(
-            name, folder, image, "bash", ["-o", "pipefail", "-c", extract_command(f"{MOUNT_POINT}/{inner}")]
+            name,
+            folder,
+            image,
+            program="bash",
+            options=["-o", "pipefail", "-c", extract_command(f"{MOUNT_POINT}/{inner}")],
         )
         stream = stream_segment(restic, part.segment, reader, book.params.wait_timeout)
-        result = send_to_node(book, host, unpack, stream, part.segment.size)
+        result = send_to_node(book, host, command=unpack, chunks=stream, size=part.segment.size)
         if not result.ok:
             raise _replay_error(host.name, result.stderr)
         contents = reader.end()
@@ -194,11 +199,11 @@ def _fetch(
         if contents.last_selected:
             fetched.append(
                 _FetchedLogs(
-                    f"{MOUNT_POINT}/{inner}",
-                    contents.files,
-                    part.after,
-                    contents.last_selected[0],
-                    contents.other_domain_gtids,
+                    folder=f"{MOUNT_POINT}/{inner}",
+                    names=contents.files,
+                    after=part.after,
+                    through=contents.last_selected[0],
+                    other_domain_gtids=contents.other_domain_gtids,
                 )
             )
             reached = ReplayPosition(f"{plan.source}-{contents.last_selected[0]}", contents.last_selected[1])
@@ -259,21 +264,31 @@ def _apply(
         "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--log-bin-trust-function-creators=ON",
     ]  # fmt: skip
     next_action = "the database was not changed; to try another point in time: swarmbook restore PARAMS --to TIME"
-    start_server(book, host, name, image, folder, options, next_action)
+    start_server(book, host, name, image=image, folder=folder, options=options, next=next_action)
     for part in logs:
         result = host.run(
-            replay_command(name, plan.source, part.folder, part.names, part.after, part.through, part.other_domain_gtids), check=False,
+            replay_command(
+                name,
+                plan.source,
+                part.folder,
+                names=part.names,
+                after=part.after,
+                through=part.through,
+                others=part.other_domain_gtids,
+            ),
+            check=False,
             timeout_s=book.params.backup_timeout,
-        )  # fmt: skip
+        )
         if not result.ok:
             raise _replay_error(host.name, result.stderr or result.stdout)
     expected = f"{plan.source}-{logs[-1].through}"
     result = host.run(
         sh(
-            "docker exec @{name} mariadb @{login} --batch --skip-column-names -e 'SELECT @@gtid_binlog_pos'", name=name,
+            "docker exec @{name} mariadb @{login} --batch --skip-column-names -e 'SELECT @@gtid_binlog_pos'",
+            name=name,
             login=LOGIN,
         )
-    )  # fmt: skip
+    )
     if expected not in result.stdout.strip().split(","):
         raise _replay_error(host.name, f"the replay reached {result.stdout.strip() or 'no GTID'} instead of {expected}")
     stop = sh(

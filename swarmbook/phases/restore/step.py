@@ -127,13 +127,18 @@ class Restore(Step[RestoreState, DesiredRestore]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> RestoreState:
-        params, manager = book.params, require_swarm(book)
+        params = book.params
+        manager = require_swarm(book)
         owner = _owner(book)
         contents = contents_to_restore(book, params.restore_to, owner)
         replay_plan = None
         if params.restore_to:
             replay_plan = plan_restore(
-                parse_target(params.restore_to), contents.snapshots, contents.segments, owner, partial(_index_of, book)
+                parse_target(params.restore_to),
+                contents.snapshots,
+                contents.segments,
+                owner=owner,
+                index_of=partial(_index_of, book),
             )
         if isinstance(replay_plan, RestorePlan):
             snapshot: Snapshot | None = replay_plan.base
@@ -148,13 +153,13 @@ class Restore(Step[RestoreState, DesiredRestore]):
         specs = stack.spec_hashes(book.engine(manager), params.mariadb_cluster_name)
         without_image = nodes_without_image(book.engines(members), image_of(book, "galera"))
         return RestoreState(
-            directories,
-            snapshot,
-            len(contents.snapshots),
-            tuple(service_name(params, node) for node in specs),
-            tuple(without_image),
-            repository_address(book),
-            replay_plan,
+            directories=directories,
+            snapshot=snapshot,
+            snapshots=len(contents.snapshots),
+            services=tuple(service_name(params, node) for node in specs),
+            without_image=tuple(without_image),
+            repository=repository_address(book),
+            replay_plan=replay_plan,
         )
 
     def want(self, book: Book, seen: RestoreState) -> DesiredRestore:
@@ -199,14 +204,29 @@ class Restore(Step[RestoreState, DesiredRestore]):
             for change in todo.take(Action.MAKE_FOLDER):
                 book.fleet[change.host].run(create_folder_command(wanted.params, label))
             for change in todo.take(Action.FETCH):
-                image, new = image_of(book, "galera"), f"{wanted.folder}/{STAGING_DIR}"
-                fetch(book, repository_of(book), change.host, snapshot, image, _CONTAINER, new)
+                image = image_of(book, "galera")
+                new = f"{wanted.folder}/{STAGING_DIR}"
+                fetch(
+                    book,
+                    restic=repository_of(book),
+                    node=change.host,
+                    snapshot=snapshot,
+                    image=image,
+                    name=_CONTAINER,
+                    folder=new,
+                )
             reached: ReplayPosition | None = None
             for change in todo.take(Action.REPLAY):
                 assert isinstance(seen.replay_plan, RestorePlan)
                 new = f"{wanted.folder}/{STAGING_DIR}"
                 reached = replay(
-                    book, repository_of(book), change.host, seen.replay_plan, image_of(book, "galera"), _CONTAINER, new
+                    book,
+                    restic=repository_of(book),
+                    node=change.host,
+                    plan=seen.replay_plan,
+                    image=image_of(book, "galera"),
+                    name=_CONTAINER,
+                    folder=new,
                 )
             services = [change.service for change in todo.take(Action.REMOVE_MEMBER)]
             _stop_members(book, services, list(seen.directories))
@@ -215,7 +235,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             for change in todo.take(Action.PUT_IN_PLACE):
                 mark = restore_marker(snapshot, wanted.params.restore_to)
                 gtid = reached.gtid if reached else snapshot.gtid
-                install_datadir(book, change.host, mark, str(reached) if reached else "", gtid)
+                install_datadir(book, node=change.host, mark=mark, reached=str(reached) if reached else "", gtid=gtid)
 
     def verify(self, wanted: DesiredRestore, seen: RestoreState) -> list[Check]:
         snapshot = seen.snapshot
@@ -223,35 +243,39 @@ class Restore(Step[RestoreState, DesiredRestore]):
             Check(
                 "here",
                 "the snapshot",
-                "complete",
-                describe_snapshot(snapshot) if snapshot else "none",
-                snapshot is not None,
+                wanted="complete",
+                seen=describe_snapshot(snapshot) if snapshot else "none",
+                ok=snapshot is not None,
             )
         ]
         for name, directory in seen.directories.items():
             if name == seen.restore_node:
-                actual = (
-                    "of the snapshot"
-                    if snapshot and directory.restore_marker == restore_marker(snapshot, wanted.params.restore_to)
-                    else "other data"
-                    if directory.data
-                    else "none"
-                )
+                if snapshot and directory.restore_marker == restore_marker(snapshot, wanted.params.restore_to):
+                    actual = "of the snapshot"
+                elif directory.data:
+                    actual = "other data"
+                else:
+                    actual = "none"
                 rows.append(equal(name, "data in place", "of the snapshot", actual))
                 if wanted.params.restore_to:
-                    rows.append(Check(
-                        name, "replayed up to", str(parse_target(wanted.params.restore_to)), directory.replayed_to or "nothing",
-                        bool(directory.replayed_to),
-                    ))  # fmt: skip
+                    rows.append(
+                        Check(
+                            name,
+                            "replayed up to",
+                            wanted=str(parse_target(wanted.params.restore_to)),
+                            seen=directory.replayed_to or "nothing",
+                            ok=bool(directory.replayed_to),
+                        )
+                    )
                 if isinstance(seen.replay_plan, RestorePlan) and seen.replay_plan.before:
-                    rows.append(Check(name, "precision", "one second", APPROXIMATE_WARNING, True))
+                    rows.append(Check(name, "precision", wanted="one second", seen=APPROXIMATE_WARNING, ok=True))
             else:
                 rows.append(
                     equal(name, "data in place", "none: it joins", "none: it joins" if not directory.data else "there")
                 )
             if directory.replaced:
                 kept = f"{wanted.folder}/replaced-{directory.replaced}"
-                rows.append(Check(name, "what was replaced", "kept until you remove it", kept, True))
+                rows.append(Check(name, "what was replaced", wanted="kept until you remove it", seen=kept, ok=True))
         running = [name for name, directory in seen.directories.items() if directory.running]
         return [*rows, equal("cluster", "members that run", "none, until 07", ", ".join(running) or "none, until 07")]
 
@@ -269,7 +293,8 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
     Raises:
         UsageError: It does not exist, belongs to another cluster, or is from another MariaDB series.
     """
-    requested, snapshot = wanted.params.restore_snapshot, seen.snapshot
+    requested = wanted.params.restore_snapshot
+    snapshot = seen.snapshot
     if isinstance(seen.replay_plan, Refusal):
         raise unreachable_target_error(
             seen.replay_plan, parse_target(wanted.params.restore_to), wanted.owner, seen.repository

@@ -67,7 +67,8 @@ class RollingChange(Step[RollingState, Sequence[str]]):
         require_swarm(book)
         swarm = observe_swarm(book)
         leader = next((n.labels.get("name", "") for n in swarm.nodes.values() if n.manager == "leader"), "")
-        progress, params = load_progress(book.cluster), book.params
+        progress = load_progress(book.cluster)
+        params = book.params
         members = book.fleet.each(
             lambda host: host.ask(member_probe(params, host.name, port=False)), book.ready(params.members())
         )
@@ -78,7 +79,8 @@ class RollingChange(Step[RollingState, Sequence[str]]):
 
     def want(self, book: Book, seen: RollingState) -> Sequence[str]:
         """Return the kind of change, followed by the nodes in order. There are no nodes if ``roll`` is empty."""
-        kind, progress = book.params.roll, seen.saved_progress
+        kind = book.params.roll
+        progress = seen.saved_progress
         if kind and progress is not None and (progress.kind, progress.database) != (kind, _affected_database(book)):
             other = "" if progress.database == book.params.mariadb_cluster_name else progress.database
             of = f" of the database {other}" if other else ""

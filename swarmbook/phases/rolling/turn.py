@@ -46,13 +46,15 @@ _HAS_ENCRYPTED_OVERLAY: Probe[bool] = Probe(
 def _wait(
     book: Book, what: str, check: Callable[[], tuple[bool, str]], where: str, next: str, *, rejoins: bool = False
 ) -> None:
-    timeout_s, progress = book.params.wait_timeout, TransferProgress(book) if rejoins else None
+    timeout_s = book.params.wait_timeout
+    progress = TransferProgress(book) if rejoins else None
     wait_for(what, check, timeout_s=timeout_s, where=where, next=next, first_s=0.2, slowest_s=0.5, progress=progress)
 
 
 def restart_member(book: Book, name: str) -> None:
     """Replace a member's container through the swarm, and wait until the new member is Synced."""
-    host, service = book.fleet[name], service_name(book.params, name)
+    host = book.fleet[name]
+    service = service_name(book.params, name)
     liveness = liveness_probe(service)
     before = host.ask(liveness, quiet=True).container
     book.fleet[available_manager(book, name)].run(
@@ -64,7 +66,7 @@ def restart_member(book: Book, name: str) -> None:
         return now.container != before and now.synced, now.state
 
     what = f"the member on {name} is Synced again"
-    _wait(book, what, is_synced_again, name, f"swarmbook ssh {name} docker ps -a", rejoins=True)
+    _wait(book, what, check=is_synced_again, where=name, next=f"swarmbook ssh {name} docker ps -a", rejoins=True)
 
 
 def restart_engine(book: Book, name: str) -> None:
@@ -83,10 +85,10 @@ def update_and_reboot(book: Book, name: str) -> None:
     _set_availability(book, name, "drain")
     _wait(
         book,
-        f"{name} is drained",
-        lambda: (not (left := host.ask(TASKS, quiet=True)), "; ".join(left)),
-        name,
-        f"swarmbook ssh {name} docker ps",
+        what=f"{name} is drained",
+        check=lambda: (not (left := host.ask(TASKS, quiet=True)), "; ".join(left)),
+        where=name,
+        next=f"swarmbook ssh {name} docker ps",
     )
     run_package_command(host, family.upgrade, book.params.wait_timeout)
     _reboot(book, host)
@@ -98,7 +100,7 @@ def update_and_reboot(book: Book, name: str) -> None:
         return not unhealthy, "; ".join(f"{task}: {now.get(task, 'not started')}" for task in unhealthy)
 
     what = f"the tasks on {name} are running again"
-    _wait(book, what, tasks_healthy, name, f"swarmbook ssh {name} docker ps -a", rejoins=True)
+    _wait(book, what, check=tasks_healthy, where=name, next=f"swarmbook ssh {name} docker ps -a", rejoins=True)
 
 
 def _engine_upgrade_probe(family: Family) -> Probe[str]:
@@ -176,10 +178,10 @@ def _reboot(book: Book, host: Host) -> None:
 
     _wait(
         book,
-        f"{host.name} has rebooted",
-        has_rebooted,
-        host.name,
-        "check the machine's console; then: swarmbook status PARAMS",
+        what=f"{host.name} has rebooted",
+        check=has_rebooted,
+        where=host.name,
+        next="check the machine's console; then: swarmbook status PARAMS",
     )
     unlock_manager(book, host.name)
 

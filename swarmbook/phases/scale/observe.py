@@ -108,14 +108,14 @@ def observe_topology(book: Book) -> Topology:
             *(member_secret_names(book.params, name) for name in {*leaving, *specs} - desired)
         )
         return Topology(
-            leaving,
-            swarm,
-            {name: members.get(name) for name in specs},
-            {name: found for name, found in other_databases.items() if found},
-            frozenset(raft_peers(book, server)) if server is not None else frozenset(),
-            parts,
-            tuple(sorted(s for s in book.engine(manager).secrets() if stack.secret_base(s) in stale)),
-            gone,
+            leaving=leaving,
+            swarm=swarm,
+            members={name: members.get(name) for name in specs},
+            other_databases={name: found for name, found in other_databases.items() if found},
+            peers=frozenset(raft_peers(book, server)) if server is not None else frozenset(),
+            resources=parts,
+            secrets=tuple(sorted(s for s in book.engine(manager).secrets() if stack.secret_base(s) in stale)),
+            missing_machines=gone,
         )
     finally:
         all_nodes.close()

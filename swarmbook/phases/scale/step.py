@@ -82,7 +82,9 @@ class _Removal:
     """
 
     def __init__(self, book: Book, all_nodes: Book, topology: Topology) -> None:
-        self._book, self._all_nodes, self._topology = book, all_nodes, topology
+        self._book = book
+        self._all_nodes = all_nodes
+        self._topology = topology
         self._params = book.params
         self._manager = require_swarm(book)
 

@@ -106,7 +106,8 @@ class ReplicationPair:
 
     def require_same_history(self) -> None:
         """Raise WorldError if the source has started a new history since replication began."""
-        row, upstream = self.row, self.upstream
+        row = self.row
+        upstream = self.upstream
         if row is None or not row.enabled or upstream is None or row.source_uuid in ("", upstream.cluster_uuid):
             return
         raise WorldError(
@@ -190,7 +191,9 @@ def observe_pair(book: Book) -> ReplicationPair:
                 quiet=True,
             )
             login = logins.by_name.get(name) if logins is not None else None
-    return ReplicationPair(source, standby, upstream if upstream.members else None, login, why)
+    return ReplicationPair(
+        source=source, standby=standby, upstream=upstream if upstream.members else None, login=login, source_errors=why
+    )
 
 
 def write_source_row(book: Book, side: ClusterState, row: SourceRow) -> None:

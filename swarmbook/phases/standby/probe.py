@@ -102,13 +102,15 @@ def read_member(facts: Facts) -> MemberReplication | None:
     applied = highest_gtids(values["applied"], values["kept"])
     origin = "".join(facts.get("origin", ())).strip()
     rows = [each.split("\t") for each in facts.get("row", ()) if each]
-    row = _parse_source_row(rows[0], rows[1][-1] if rows[1:] else "") if rows else None
+    row = None
+    if rows:
+        row = _parse_source_row(rows[0], rows[1][-1] if rows[1:] else "")
     return MemberReplication(
-        _valid_gtids(values["written"]),
-        applied,
-        row,
-        _valid_gtids(origin),
-        _valid_uuid(values.get("wsrep_cluster_state_uuid", "")),
+        binlog_gtids=_valid_gtids(values["written"]),
+        applied_gtids=applied,
+        row=row,
+        backup_gtids=_valid_gtids(origin),
+        cluster_uuid=_valid_uuid(values.get("wsrep_cluster_state_uuid", "")),
     )
 
 
@@ -126,7 +128,14 @@ def _parse_source_row(cells: list[str], history: str) -> SourceRow:
     # Validate the addresses, because a takeover inserts them into an SQL statement.
     if not _ADDRESS_LIST.fullmatch(hosts):
         raise ValueError(f"invalid addresses: {line(hosts)[:80]!r}")
-    return SourceRow(source, hosts, login, _valid_gtids(start), wanted == "1", _valid_uuid(history))
+    return SourceRow(
+        source=source,
+        hosts=hosts,
+        login=login,
+        start_gtids=_valid_gtids(start),
+        enabled=wanted == "1",
+        source_uuid=_valid_uuid(history),
+    )
 
 
 def _valid_gtids(text: str) -> str:

@@ -44,7 +44,9 @@ def start_position(pair: ReplicationPair) -> str:
     Raises:
         WorldError: The standby's data is not an earlier state of the source's data.
     """
-    upstream, domain, row = pair.upstream, pair.source.domain, pair.row
+    upstream = pair.upstream
+    domain = pair.source.domain
+    row = pair.row
     assert upstream is not None
     # Skip the source's transactions in other GTID domains. They either came from this cluster, or are local to one of
     # the source's members.
@@ -136,7 +138,7 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
         assert seen.upstream is not None
         with Todo(changes) as todo:
             for change in todo.take(Action.SOURCE_LOGIN):
-                _create_replication_user(book, seen, seen.upstream, change.user, wanted.login.subject)
+                _create_replication_user(book, seen, seen.upstream, name=change.user, subject=wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
                 row = SourceRow(
                     change.source,
@@ -168,7 +170,7 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
 
     def verify(self, wanted: DesiredReplication, seen: ReplicationPair) -> list[Check]:
         if wanted.takes_over:
-            return [Check("cluster", "follows", "until it takes over", _source_name(seen), True)]
+            return [Check("cluster", "follows", wanted="until it takes over", seen=_source_name(seen), ok=True)]
         standby = seen.standby
         writer_node = standby.writer_node(wanted.params)
         replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
@@ -209,19 +211,20 @@ def _create_replication_user(
 def lag(book: Book) -> Table:
     """Show the source's last transaction, and how far the standby has applied it."""
     pair = observe_pair(book)
-    standby, upstream, domain = pair.standby, pair.upstream, pair.source.domain
+    standby = pair.standby
+    upstream = pair.upstream
+    domain = pair.source.domain
     writer_node = standby.writer_node(book.params)
     replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
     row = pair.row
-    follows = (
-        "not replicating yet"
-        if row is None
-        else "promoted"
-        if not row.enabled
-        else "replicating"
-        if row.hosts
-        else "read-only, because the other cluster was promoted"
-    )
+    if row is None:
+        follows = "not replicating yet"
+    elif not row.enabled:
+        follows = "promoted"
+    elif row.hosts:
+        follows = "replicating"
+    else:
+        follows = "read-only, because the other cluster was promoted"
     committed = upstream.last_own_seqno if upstream is not None else None
     rows = [
         [pair.source.owner, "serving" if upstream is not None else f"unreachable: {pair.source_errors}"],
@@ -238,5 +241,5 @@ def lag(book: Book) -> Table:
             f"{replica.seconds} s" if replica is not None and replica.seconds is not None else "unknown",
         ],
         ["replication error", replica.error if replica is not None and replica.error else "none"],
-    ]  # fmt: skip
+    ]
     return Table(["", "status"], rows)

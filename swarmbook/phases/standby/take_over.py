@@ -95,10 +95,14 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
                     code=Code.STANDBY_LAGS,
                 )
             because = f"the source's commits after transaction {seen.last_applied_seqno} are lost unless they have already been received"
-        return [*changes, Change("cluster", Action.TAKE_OVER, (source, wanted.method), Word.PROMOTE, because)]
+        return [
+            *changes,
+            Change("cluster", Action.TAKE_OVER, things=(source, wanted.method), word=Word.PROMOTE, because=because),
+        ]
 
     def apply(self, book: Book, wanted: DesiredPromotion, seen: ReplicationPair, changes: list[Change]) -> None:
-        source, row = seen.source, seen.row
+        source = seen.source
+        row = seen.row
         assert row is not None
         with Todo(changes) as todo:
             must_fence = todo.take(Action.FENCE_SOURCE)
@@ -125,24 +129,27 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         )
 
     def verify(self, wanted: DesiredPromotion, seen: ReplicationPair) -> list[Check]:
-        standby, row = seen.standby, seen.row
+        standby = seen.standby
+        row = seen.row
         if row is None or row.enabled:
             return [
                 Check(
                     "cluster",
                     "takes writes",
-                    "no: it is a standby",
-                    "no" if not standby.writable_nodes else "yes",
-                    not standby.writable_nodes,
+                    wanted="no: it is a standby",
+                    seen="no" if not standby.writable_nodes else "yes",
+                    ok=not standby.writable_nodes,
                 )
             ]
         writer_node = standby.writer_node(wanted.params)
         only_writer = [writer_node] == standby.writable_nodes
         writable_members = ", ".join(member_name(wanted.params, node) for node in standby.writable_nodes) or "none"
-        rows = [Check("cluster", "takes writes", "the writer alone", writable_members, only_writer)]
+        rows = [Check("cluster", "takes writes", wanted="the writer alone", seen=writable_members, ok=only_writer)]
         upstream = seen.upstream
         if upstream is None:
-            rows.append(Check("cluster", f"{seen.source.owner} takes writes", "no", "does not answer", True))
+            rows.append(
+                Check("cluster", f"{seen.source.owner} takes writes", wanted="no", seen="does not answer", ok=True)
+            )
         else:
             # Always check that the old source is read-only. A lost source that comes back has no record of the
             # takeover.
@@ -150,9 +157,9 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
                 Check(
                     "cluster",
                     f"{seen.source.owner} takes writes",
-                    "no",
-                    ", ".join(upstream.writable_nodes) or "no",
-                    not upstream.writable_nodes,
+                    wanted="no",
+                    seen=", ".join(upstream.writable_nodes) or "no",
+                    ok=not upstream.writable_nodes,
                 )
             )
         return rows
@@ -168,7 +175,9 @@ def _is_fenced_for(upstream: ClusterState, owner: str) -> bool:
 
 def _require_low_lag(wanted: DesiredPromotion, seen: ReplicationPair) -> None:
     """Refuse to fence the source unless the standby can catch up quickly."""
-    source, upstream, standby = seen.source.owner, seen.upstream, seen.standby
+    source = seen.source.owner
+    upstream = seen.upstream
+    standby = seen.standby
     if upstream is None:
         raise WorldError(
             f"{source} does not respond, so it cannot be made read-only",
@@ -182,14 +191,17 @@ def _require_low_lag(wanted: DesiredPromotion, seen: ReplicationPair) -> None:
     replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
     if replica is None or replica.state != "runs" or (replica.seconds or 0) > MAX_LAG_S:
         seconds = "" if replica is None or replica.seconds is None else f", {replica.seconds} s behind"
+        actual = "no replica"
+        if replica:
+            actual = replica.state + seconds
+            if replica.error:
+                actual += f": {replica.error}"
         raise WorldError(
             f"the standby is stopped or too far behind {source}, "
             "and a switchover would block writes until it caught up; nothing was changed",
             where=writer_node or ", ".join(standby.members),
             wanted=f"a running replica that is at most {MAX_LAG_S} s behind",
-            seen=(replica.state + seconds + (f": {replica.error}" if replica.error else ""))
-            if replica
-            else "no replica",
+            seen=actual,
             next="swarmbook explain standby-lags",
             code=Code.STANDBY_LAGS,
         )
@@ -251,7 +263,8 @@ def _wait_until_applied(book: Book, domain: int, last: int, wanted: DesiredPromo
         received = (
             highest_seqno(writer.replica.received, domain) if writer is not None and writer.replica is not None else 0
         )
-        position, goal = highest_seqno(standby.position, domain), max(last, received)
+        position = highest_seqno(standby.position, domain)
+        goal = max(last, received)
         return position >= goal, f"transaction {position} of {goal}"
 
     wait_for(

@@ -77,7 +77,8 @@ class ParamsForm:
     def __init__(self, path: Path, root: Path) -> None:
         import ipywidgets as w
 
-        self.path, self.root = path, root
+        self.path = path
+        self.root = root
         values = load_params(path).model_dump() if path.exists() else Params().model_dump()
         self.fields = {name: _input_widget(name, values[name]) for name in Params.model_fields}
         self.error_labels = {name: w.HTML() for name in Params.model_fields}
@@ -132,7 +133,8 @@ class ParamsForm:
                 name: value for name, value in self.values().items() if value != defaults[name] or name == "cluster"
             }
             text = read_input(self.path) if self.path.exists() else ""
-            self.path, self.cluster = self.target_file(), chosen["cluster"]
+            self.path = self.target_file()
+            self.cluster = chosen["cluster"]
             write_atomic(self.path, update_params_text(text, chosen))
             self.status.value = f"✔ saved: {escape(self.path)}; {escape(set_active_params(self.root, self.path))}"
 
@@ -173,7 +175,8 @@ def _parse_field(name: str, entered: Any) -> Any:
 @look(hosts=0)
 def edit(book: Book) -> Table:
     """Show a form for the notebooks' parameter file. A headless run shows the values in ``params/CLUSTER.yaml``."""
-    root, name = book.cluster.root, book.cluster.name
+    root = book.cluster.root
+    name = book.cluster.name
     path = book.file or root / "params" / f"{name}.yaml"
     params = load_params(path) if path.exists() else Params(cluster=book.cluster.name)
     fields = Params.model_fields

@@ -32,22 +32,20 @@ def picture(book: Book) -> Table:
     # Show the machine types only for these providers, because the others would need an API call.
     offline = p.provider in ("lab", "generic")
     offers = {offer.name: offer.what for offer in provider_for(book).offers(p.nodes)} if offline else {}
-    managers, members = p.managers(), p.members()
-    rows = [
-        [
-            name,
-            offers.get(name, "cloud instance"),
-            "engine",
-            "manager" if name in managers else "worker",
-            "server" if name in managers else "client",
-            ("bootstrap member" if name == members[0] else "member") if name in members else "",
-        ]
-        for name in p.nodes
-    ]
-    cards = [
-        Card(row[0], tuple(Part(part, word or "none", "none") for part, word in zip(_COMPONENTS, row[2:])))
-        for row in rows
-    ]
+    managers = p.managers()
+    members = p.members()
+    rows = []
+    for name in p.nodes:
+        swarm_role = "manager" if name in managers else "worker"
+        consul_role = "server" if name in managers else "client"
+        galera_role = ""
+        if name in members:
+            galera_role = "bootstrap member" if name == members[0] else "member"
+        rows.append([name, offers.get(name, "cloud instance"), "engine", swarm_role, consul_role, galera_role])
+    cards = []
+    for row in rows:
+        parts = tuple(Part(part, word or "none", "none") for part, word in zip(_COMPONENTS, row[2:]))
+        cards.append(Card(row[0], parts))
     show_picture(topology(cards, "Planned services on each node"), "planned services on each node: the table below")
     return Table(["node", "machine", "Docker", "swarm", "Consul", "Galera"], rows)
 
@@ -59,43 +57,48 @@ def prerequisites(book: Book) -> CheckTable:
 
 
 def _local_checks(root: Path) -> list[Check]:
-    free, memory = shutil.disk_usage(root).free, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    free = shutil.disk_usage(root).free
+    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     installed = {name: _installed_version(name) for name in _PACKAGES}
     missing = [name for name, version in installed.items() if not version]
     return [
-        Check("here", "system", "Linux", platform.system(), platform.system() == "Linux"),
-        Check("here", "Python", "3.10 or newer", platform.python_version(), sys.version_info >= (3, 10)),
+        Check("here", "system", wanted="Linux", seen=platform.system(), ok=platform.system() == "Linux"),
+        Check("here", "Python", wanted="3.10 or newer", seen=platform.python_version(), ok=sys.version_info >= (3, 10)),
         Check(
             "here",
             "packages",
-            f"{len(installed)} that the book is built on",
-            f"missing: {', '.join(missing)}" if missing else f"{len(installed)} installed",
-            not missing,
+            wanted=f"{len(installed)} that the book is built on",
+            seen=f"missing: {', '.join(missing)}" if missing else f"{len(installed)} installed",
+            ok=not missing,
         ),
         Check(
             "here",
             "book's folder",
-            "writable",
-            "writable" if os.access(root, os.W_OK) else f"{root}: not writable",
-            os.access(root, os.W_OK),
+            wanted="writable",
+            seen="writable" if os.access(root, os.W_OK) else f"{root}: not writable",
+            ok=os.access(root, os.W_OK),
         ),
         Check(
-            "here", "free disk", f"{format_size(_MIN_DISK_BYTES)} or more", format_size(free), free >= _MIN_DISK_BYTES
+            "here",
+            "free disk",
+            wanted=f"{format_size(_MIN_DISK_BYTES)} or more",
+            seen=format_size(free),
+            ok=free >= _MIN_DISK_BYTES,
         ),
         Check(
             "here",
             "memory",
-            f"{format_size(_MIN_MEMORY_BYTES)} or more",
-            format_size(memory),
-            memory >= _MIN_MEMORY_BYTES,
+            wanted=f"{format_size(_MIN_MEMORY_BYTES)} or more",
+            seen=format_size(memory),
+            ok=memory >= _MIN_MEMORY_BYTES,
         ),
         # Only `swarmbook ssh` and `swarmbook scp` need the SSH client program.
         Check(
             "here",
             "OpenSSH client",
-            "for swarmbook ssh",
-            shutil.which("ssh") or "not there: apt-get install openssh-client",
-            True,
+            wanted="for swarmbook ssh",
+            seen=shutil.which("ssh") or "not there: apt-get install openssh-client",
+            ok=True,
         ),
     ]
 

@@ -58,12 +58,13 @@ class Deliver(Step[NodeImages, NodeImages]):
         return seen
 
     def plan(self, wanted: NodeImages, seen: NodeImages) -> list[Change]:
-        return [
-            # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
-            Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in lacking))
-            for node, lacking in seen.missing.items()
-            if lacking
-        ]
+        changes = []
+        for node, lacking in seen.missing.items():
+            if lacking:
+                # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
+                names = tuple(tag.partition("-")[0] for tag in lacking)
+                changes.append(Change(node, Action.IMAGES, names))
+        return changes
 
     def apply(self, book: Book, wanted: NodeImages, seen: NodeImages, changes: list[Change]) -> None:
         with Todo(changes) as todo:
@@ -77,9 +78,9 @@ class Deliver(Step[NodeImages, NodeImages]):
             Check(
                 node,
                 "images",
-                " ".join(wanted.tags(node)),
-                f"lacks {' '.join(lacking)}" if lacking else " ".join(wanted.tags(node)),
-                not lacking,
+                wanted=" ".join(wanted.tags(node)),
+                seen=f"lacks {' '.join(lacking)}" if lacking else " ".join(wanted.tags(node)),
+                ok=not lacking,
             )
             for node, lacking in seen.missing.items()
         ]

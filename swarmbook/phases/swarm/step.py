@@ -33,7 +33,8 @@ _MANAGER_PORT = 2377
 #: detection costs nothing here, because no service moves to another node.
 _HEARTBEAT_S = 20
 #: Docker's defaults. swarmbook overrides a setting only if it is still at its default, so an operator's value is kept.
-_DEFAULT_HEARTBEAT_S, _DEFAULT_CERTIFICATE_DAYS = 5, 90
+_DEFAULT_HEARTBEAT_S = 5
+_DEFAULT_CERTIFICATE_DAYS = 90
 #: Seconds between the leader's heartbeats to the other managers.
 _RAFT_TICK_S = 1.0
 #: Marks a node that swarmbook drained because a run excluded it. A node drained by an operator lacks this label.
@@ -238,7 +239,8 @@ def _plan_drains(params: Params, swarm: Swarm) -> list[Change]:
 
 
 def _remove_node_script(change: Change) -> Script:
-    id, role = change.node_id, change.role
+    id = change.node_id
+    role = change.role
     demote = sh("docker node demote @{id}", id=id) if role == Role.MANAGER.value else sh("true")
     return lines(demote, sh("docker node rm --force @{id}", id=id))
 
@@ -272,9 +274,11 @@ def _join_all(book: Book, joins: list[Change], address: Mapping[str, str], leade
     # Managers join one at a time, because each changes the Raft group: two concurrent joins took up to twice as long.
     # Workers join concurrently.
     for name in by_role[Role.MANAGER]:
-        _join(book, name, address[name], remote, tokens.manager)
+        _join(book, name, address=address[name], remote=remote, token=tokens.manager)
     workers = by_role[Role.WORKER]
-    book.fleet.each(lambda host: _join(book, host.name, address[host.name], remote, tokens.worker), workers)
+    book.fleet.each(
+        lambda host: _join(book, host.name, address=address[host.name], remote=remote, token=tokens.worker), workers
+    )
 
 
 def _wait_for_heartbeat(book: Book, manager: str) -> None:

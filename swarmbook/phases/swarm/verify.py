@@ -36,7 +36,7 @@ def swarm_checks(params: Params, swarm: Swarm) -> list[Check]:
         ]
         if role == "manager":
             healthy = node.manager in RAFT_MEMBER_STATES
-            rows.append(Check(name, "manager status", "leader or reachable", node.manager, healthy))
+            rows.append(Check(name, "manager status", wanted="leader or reachable", seen=node.manager, ok=healthy))
     leaders = [node.name for node in swarm.nodes.values() if node.manager == "leader"]
     rows.append(equal("cluster", "leaders", 1, len(leaders)))
     included = [node for node in swarm.nodes.values() if not is_excluded(params, node)]
@@ -71,10 +71,10 @@ def engine_checks(local: Mapping[str, LocalSwarmState]) -> list[Check]:
         Check(
             name,
             "engine",
-            "running",
-            "running" if state.responds else state.engine_state,
-            state.responds,
-            Code.ENGINE_STOPPED,
+            wanted="running",
+            seen="running" if state.responds else state.engine_state,
+            ok=state.responds,
+            code=Code.ENGINE_STOPPED,
         )
         for name, state in local.items()
     ]
@@ -101,5 +101,5 @@ def nodes_table(book: Book) -> CheckTable:
     engines = sorted({node.engine for node in swarm.nodes.values()})
     cards = [_node_card(name, swarm.node(name)) for name in book.params.nodes]
     show_picture(topology(cards, "The swarm"), "the swarm: the table below")
-    rows.append(Check("cluster", "engine versions", "one", ", ".join(engines), len(engines) == 1))
+    rows.append(Check("cluster", "engine versions", wanted="one", seen=", ".join(engines), ok=len(engines) == 1))
     return CheckTable(rows)

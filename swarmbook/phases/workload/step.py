@@ -37,7 +37,12 @@ def reach(book: Book) -> CheckTable:
         name = endpoint_name(book.params, role)
         for connector in role_connectors(book, role):
             member, tls = _member_and_tls(connector)
-            expected, found = (writer, member) if role == "writer" else ("a member", "a member" if member else "none")
+            if role == "writer":
+                expected = writer
+                found = member
+            else:
+                expected = "a member"
+                found = "a member" if member else "none"
             rows.append(equal(connector.name, f"{name}, from this computer, leads to", expected, found))
             rows.append(equal(connector.name, f"{name}: TLS, the name verified", "TLSv1.3", tls))
     return CheckTable(rows)
@@ -61,7 +66,8 @@ def work(book: Book) -> Table:
         OutOfOrder: There is no endpoint.
         LockHeld: Another workload is running.
     """
-    interactive, live = is_interactive_kernel(), LivePicture()
+    interactive = is_interactive_kernel()
+    live = LivePicture()
     with workload_lock(book.cluster.name):
         ran = run_workload(
             book,
@@ -94,4 +100,6 @@ def prove(book: Book) -> CheckTable:
         if not keep_tables:
             drop_tables(book)
     tables = "left in the database" if keep_tables else "removed"
-    return CheckTable([*found.checks, Check("application", "its tables", "left or removed", tables, True)])
+    return CheckTable(
+        [*found.checks, Check("application", "its tables", wanted="left or removed", seen=tables, ok=True)]
+    )
