@@ -22,7 +22,8 @@ class ClusterServices:
     """Implements the methods of the same names in :class:`Book`."""
 
     def __init__(self, book: Book, timeout_s: float) -> None:
-        self._book, self._timeout_s = book, timeout_s
+        self._book = book
+        self._timeout_s = timeout_s
         self._engines: dict[str, Engine] = {}
         self._ca_lock = threading.Lock()
 
@@ -38,7 +39,8 @@ class ClusterServices:
 
     def leaf(self, purpose: Purpose, name: str, names: list[str], use: KeyUsage) -> Leaf:
         params = self._book.params
-        life, renew = timedelta(days=params.certificate_days), timedelta(days=params.certificate_renew_days)
+        life = timedelta(days=params.certificate_days)
+        renew = timedelta(days=params.certificate_renew_days)
         return self.authority(purpose).leaf(name, names, use, life=life, renew=renew)
 
     def engine(self, name: str) -> Engine:
@@ -54,7 +56,11 @@ class ClusterServices:
             engines = self.authority(Purpose.ENGINE)
             end = self._book.reach(name, self._book.params.docker_api_port)
             self._engines[name] = connect(
-                name, end, engines.file, issue_operator_certificate(engines), scaled(DEFAULT_TIMEOUT_S, self._timeout_s)
+                name,
+                endpoint=end,
+                ca_file=engines.file,
+                operator=issue_operator_certificate(engines),
+                timeout_s=scaled(DEFAULT_TIMEOUT_S, self._timeout_s),
             )
         return self._engines[name]
 

@@ -99,7 +99,9 @@ class StackStep(Step[State, Desired]):
         return stack.replaced_secrets(seen.secrets, wanted.secrets)
 
     def observe(self, book: Book) -> State:
-        engine, name, tags = book.engine(require_swarm(book)), self.stack_name(book.params), self._tags(book)
+        engine = book.engine(require_swarm(book))
+        name = self.stack_name(book.params)
+        tags = self._tags(book)
         return replace(
             self.observe_services(book),
             missing_images=missing_images(book.engines(tags), tags),
@@ -112,12 +114,11 @@ class StackStep(Step[State, Desired]):
     def plan(self, wanted: Desired, seen: State) -> list[Change]:
         name = self.stack_name(wanted.params)
         changes = self.plan_preparation(wanted, seen)
-        changes += [
-            # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
-            Change(node, Action.IMAGES, tuple(tag.partition("-")[0] for tag in tags))
-            for node, tags in seen.missing_images.items()
-            if tags
-        ]
+        for node, tags in seen.missing_images.items():
+            if tags:
+                # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
+                image_names = tuple(tag.partition("-")[0] for tag in tags)
+                changes.append(Change(node, Action.IMAGES, image_names))
         changes += plan_labels(name, self.images(wanted.params), seen.labelled_nodes)
         changes += stack.plan_secrets(wanted.secrets, seen.secrets)
         changes += stack.plan_configs(wanted.configs, seen.configs)
@@ -132,15 +133,20 @@ class StackStep(Step[State, Desired]):
         return changes
 
     def apply(self, book: Book, wanted: Desired, seen: State, changes: list[Change]) -> None:
-        params, manager = wanted.params, require_swarm(book)
+        params = wanted.params
+        manager = require_swarm(book)
         labels = {"swarmbook.galera": params.mariadb_cluster_name}
         with Todo(change for change in changes if change.action not in WAITS) as todo:
             self.prepare(book, wanted, seen, todo)
             ensure_images(book, {change.host: self.images(params)[change.host] for change in todo.take(Action.IMAGES)})
             # Recompute the desired stack, because the images' full tags are known only after the build.
             wanted = self.want(book, seen)
-            stack.create_secrets(book, manager, todo.take(Action.SECRET), wanted.secrets, labels)
-            stack.create_configs(book, manager, todo.take(Action.CONFIG), wanted.configs, labels)
+            stack.create_secrets(
+                book, manager, changes=todo.take(Action.SECRET), contents=wanted.secrets, labels=labels
+            )
+            stack.create_configs(
+                book, manager, changes=todo.take(Action.CONFIG), contents=wanted.configs, labels=labels
+            )
             if todo.take(Action.DEPLOY):
                 stack.deploy(book, manager, self.stack_name(params), wanted.document)
             # Deploy first, or Swarm would start the old version on newly labelled nodes and replace it at once.
@@ -151,7 +157,8 @@ class StackStep(Step[State, Desired]):
 
     def wait_for_rollout(self, book: Book, goal: str, main_service: str, problems: Callable[[], list[str]]) -> None:
         """Wait until Swarm has updated every service and ``problems`` returns nothing."""
-        engine, name = book.engine(require_swarm(book)), self.stack_name(book.params)
+        engine = book.engine(require_swarm(book))
+        name = self.stack_name(book.params)
 
         def poll() -> tuple[bool, str]:
             pending = problems() + [
@@ -187,11 +194,10 @@ class StackStep(Step[State, Desired]):
 
     def assume(self, ahead: Forecast, params: Params, seen: State | None) -> State:
         known = seen or self.empty_state
-        new = {
-            node: tuple(recipe_of(params, image).tag for image in images)
-            for node, images in self.images(params).items()
-            if node not in known.missing_images
-        }
+        new = {}
+        for node, images in self.images(params).items():
+            if node not in known.missing_images:
+                new[node] = tuple(recipe_of(params, image).tag for image in images)
         return replace(
             known, missing_images={**known.missing_images, **new}, labelled_nodes=known.labelled_nodes - set(new)
         )

@@ -30,12 +30,20 @@ def topology(record: Record) -> Markup:
             roles.append("◆ Consul server" if node in managers else "◇ Consul client")
         if node in members:
             roles.append(f"◆ Galera: {parameters['mariadb_cluster_name']}")
-        bad, on_overlay, place = (
-            sum(not check.ok for check in node_checks),
-            bool(parameters.get("overlay_subnet")),
-            f"{at} of {len(nodes)}",
+        bad = sum(not check.ok for check in node_checks)
+        on_overlay = bool(parameters.get("overlay_subnet"))
+        place = f"{at} of {len(nodes)}"
+        cards.append(
+            _card(
+                node,
+                address=record.addresses.get(node, ""),
+                roles=roles,
+                checks=len(node_checks),
+                bad=bad,
+                place=place,
+                on_overlay=on_overlay,
+            )
         )
-        cards.append(_card(node, record.addresses.get(node, ""), roles, len(node_checks), bad, place, on_overlay))
     names = [
         f"cluster {parameters.get('cluster', '')}",
         f"datacenter {parameters['datacenter']}" if parameters.get("datacenter") else "",
@@ -51,7 +59,8 @@ def topology(record: Record) -> Markup:
 
 
 def _card(node: str, address: str, roles: list[str], checks: int, bad: int, place: str, on_overlay: bool) -> Markup:
-    height, bus = 86 + 30 * len(roles), 78 + 30 * len(roles)
+    height = 86 + 30 * len(roles)
+    bus = 78 + 30 * len(roles)
     drawn: list[object] = [
         tag("rect", class_="box boxbad" if bad else "box", x=6, y=4, width=198, height=bus - 20, rx=8),
         tag("text", truncate(node, 14), class_="h", x=18, y=26),
@@ -63,12 +72,12 @@ def _card(node: str, address: str, roles: list[str], checks: int, bad: int, plac
         drawn.append(tag("text", truncate(role, 24), x=26, y=y + 17))
     sign, result, kind = ("", "not checked", "s") if not checks else ("✔ ", f"{format_count(checks, 'check')} ok", "tg")
     if bad:
-        sign, result, kind = "✘ ", f"{bad} of {format_count(checks, 'check')} failed", "tb"
+        sign = "✘ "
+        result = f"{bad} of {format_count(checks, 'check')} failed"
+        kind = "tb"
     drawn.append(tag("text", f"{sign}{result}", class_=kind, x=18, y=bus - 25))
     if on_overlay:
         drawn.append(tag("line", class_="drop", x1=105, y1=bus - 16, x2=105, y2=bus))
         drawn.append(tag("line", class_="bus", x1=0, y1=bus, x2=210, y2=bus))
     label = f"{node} {address}".strip() + f": {', '.join(role[2:] for role in roles)}; {result}; node {place}"
-    return tag(
-        "svg", *drawn, width=210, height=height, viewBox=f"0 0 210 {height}", role="img", aria_label=label
-    )  # fmt: skip
+    return tag("svg", *drawn, width=210, height=height, viewBox=f"0 0 210 {height}", role="img", aria_label=label)

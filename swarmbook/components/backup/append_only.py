@@ -45,8 +45,10 @@ def protection_status(repository: str, login: str, timeout_s: float, ca: str = "
         with ca_options(ca) as trust:
             result = subprocess.run(
                 [*command, *trust, *signing, "--request", method, *options, address],
-                input=f"user = {json.dumps(login, ensure_ascii=False)}\n".encode(), capture_output=True, check=False,
-            )  # fmt: skip
+                input=f"user = {json.dumps(login, ensure_ascii=False)}\n".encode(),
+                capture_output=True,
+                check=False,
+            )
         return int(result.stdout[-3:] or 0), result.stdout[:-3].decode(errors="replace")
 
     def forbidden(status: int, body: str) -> bool:

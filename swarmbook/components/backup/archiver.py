@@ -99,9 +99,10 @@ class ArchiveRun:
         """List the sequence numbers that the archive lacks between consecutive backups, and after the last backup."""
         ends = [*(each.number for each in self.coverages[1:]), self.log.number]
         pairs = zip(self.coverages, ends, strict=True)
-        return [
-            gap for each, end in pairs for gap in missing_spans([*each.segments, *self.new_segments], each.number, end)
-        ]
+        gaps: list[Span] = []
+        for coverage, end in pairs:
+            gaps += missing_spans([*coverage.segments, *self.new_segments], coverage.number, end)
+        return gaps
 
     def archive(self) -> None:
         """Store the logs and the index that the archive lacks."""
@@ -127,7 +128,9 @@ class ArchiveRun:
             replicated_gtids=cluster_replicated_gtids(self.members),
             merged=merged,
         )
-        text, stored, errors = index_file(index_text(index)) if index else b"", list[Segment](), []
+        text = index_file(index_text(index)) if index else b""
+        stored = list[Segment]()
+        errors = []
         for node in self.members:
             try:
                 for gap in gaps:
@@ -189,7 +192,8 @@ class ArchiveRun:
 
     def _store_logs(self, node: str, gap: Span, segment: Segment, index: bytes) -> Segment | None:
         """Store a member's logs for a gap, and return the new segment; None if the member has none of them."""
-        container, log = self.members[node].container, self.members[node].log
+        container = self.members[node].container
+        log = self.members[node].log
         # If the member ever ran without a binary log, use only its logs since the first backup after that time.
         if log.unlogged:
             later = (each.number for each in self.coverages if each.base.time.timestamp() > log.unlogged)
@@ -228,7 +232,8 @@ class ArchiveRun:
             if contents.span is None or contents.span[0] > gap[1]:
                 return None
             span = max(span[0], contents.span[0]), span[1]
-        member, size = f"{self.template.database}-{node}", sum(each.size for each in logs)
+        member = f"{self.template.database}-{node}"
+        size = sum(each.size for each in logs)
         segment = replace(segment, time=_now(), member=member, span=span, size=size)
         if first := self.restic.save(segment.cluster, tags_of(segment), SEGMENT_FILE, copy).first_selected:
             self.oldest = min(first[1], self.oldest or first[1])

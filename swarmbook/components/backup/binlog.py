@@ -29,7 +29,12 @@ _GTID = struct.Struct("<QI")
 _GTID_LIST_ENTRY = struct.Struct("<IIQ")
 #: Query event: thread, duration, length of the schema name, error code, length of the status variables.
 _QUERY_HEADER = struct.Struct("<IIBHH")
-_QUERY_KIND, _FORMAT_KIND, _ANNOTATE_KIND, _GTID_KIND, _LIST_KIND, _ENCRYPTED_KIND = 2, 15, 160, 162, 163, 164
+_QUERY_KIND = 2
+_FORMAT_KIND = 15
+_ANNOTATE_KIND = 160
+_GTID_KIND = 162
+_LIST_KIND = 163
+_ENCRYPTED_KIND = 164
 _COMPRESSED_QUERY_KIND = 165
 _STATEMENT_KINDS = (_QUERY_KIND, _COMPRESSED_QUERY_KIND, _ANNOTATE_KIND)
 #: Only this many bytes of an event are parsed. Any further bytes are only added to the checksum.
@@ -132,7 +137,10 @@ class Reader:
         before: datetime | None = None,
         on_statement: Callable[[Statement], None] | None = None,
     ) -> None:
-        self._source, self._after, self._through, self._on_statement = source, after, through, on_statement
+        self._source = source
+        self._after = after
+        self._through = through
+        self._on_statement = on_statement
         self._domain, self._server = map(int, source.split("-"))
         self._before = before.timestamp() if before is not None else float("inf")
         self._size = 0
@@ -157,7 +165,8 @@ class Reader:
     def feed(self, chunk: bytes) -> None:
         """Parse the next chunk, or raise InvalidStream if it is malformed."""
         self._size += len(chunk)
-        view, offset = memoryview(chunk), 0
+        view = memoryview(chunk)
+        offset = 0
         while offset < len(chunk):
             if self._requested < 0:
                 taken = min(-self._requested, len(chunk) - offset)
@@ -180,16 +189,16 @@ class Reader:
         if not self._ended or self._buffer:
             raise InvalidStream(f"the stream is truncated after {self._size:,} bytes and {len(self._files)} files")
         return StreamContents(
-            self._size,
-            tuple(self._files),
-            self._span,
-            self._index,
-            _with_datetime(self._first_selected),
-            _with_datetime(self._last_selected),
-            _with_datetime(self._first_excluded),
-            _to_datetime(self._preceding_start) if self._preceding_start is not None else None,
-            replicated_gtids(",".join(self._replicated.values()), self._source),
-            tuple(self._other_domains.values()),
+            size=self._size,
+            files=tuple(self._files),
+            span=self._span,
+            index=self._index,
+            first_selected=_with_datetime(self._first_selected),
+            last_selected=_with_datetime(self._last_selected),
+            first_excluded=_with_datetime(self._first_excluded),
+            preceding_start=_to_datetime(self._preceding_start) if self._preceding_start is not None else None,
+            replicated_gtids=replicated_gtids(",".join(self._replicated.values()), self._source),
+            other_domain_gtids=tuple(self._other_domains.values()),
         )
 
     def _advance(self, data: bytes) -> None:
@@ -228,7 +237,8 @@ class Reader:
     def _parse_log(self, name: str, size: int) -> _Parser:
         if size < len(_MAGIC) or (yield len(_MAGIC)) != _MAGIC:
             raise InvalidStream(f"{name} has no binary log header; it may be encrypted")
-        remaining, has_checksum = size - len(_MAGIC), False
+        remaining = size - len(_MAGIC)
+        has_checksum = False
         while remaining:
             if remaining < _EVENT_HEADER.size:
                 raise InvalidStream(f"{name} ends in the middle of an event")
@@ -306,7 +316,8 @@ class Reader:
             self._first_excluded = number, timestamp
         else:
             self._first_selected = self._first_selected or (number, timestamp)
-            self._last_selected, self._selected = (number, timestamp), True
+            self._last_selected = (number, timestamp)
+            self._selected = True
 
 
 def _with_datetime(transaction: tuple[int, int] | None) -> tuple[int, datetime] | None:

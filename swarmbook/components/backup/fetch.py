@@ -114,7 +114,8 @@ def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str,
     Raises:
         WorldError: The snapshot is damaged or cannot be prepared. The folder is then removed.
     """
-    host, timeout_s = book.fleet[node], book.params.backup_timeout
+    host = book.fleet[node]
+    timeout_s = book.params.backup_timeout
     cleanup = cleanup_command(name, folder)
     make_dir = sh("install -d -o @{user} -g @{user} -m 0750 @{folder}", user=MYSQL_UID, folder=folder)
     host.run(sh("@!{cleared}; @!{made}", cleared=cleanup, made=make_dir))
@@ -122,12 +123,14 @@ def fetch(book: Book, restic: Restic, node: str, snapshot: Snapshot, image: str,
         # Keep the pipe outside the folder. The mysql user owns the folder, and root would follow a symlink in it.
         pipe = f"{folder}.stream"
         extract = sh("@!{unpack} < /pipe | mbstream -x -C @{to}", unpack=DECOMPRESS, to=MOUNT_POINT)
-        unpack = container_command(name, folder, image, "bash", ["-o", "pipefail", "-c", extract], pipe=pipe)
+        unpack = container_command(
+            name, folder, image, program="bash", options=["-o", "pipefail", "-c", extract], pipe=pipe
+        )
         stream = _validated_stream(restic, snapshot, book.params.wait_timeout)
-        result = send_to_node(book, host, stream_into_pipe(unpack, pipe), stream, snapshot.size)
+        result = send_to_node(book, host, command=stream_into_pipe(unpack, pipe), chunks=stream, size=snapshot.size)
         if not result.ok:
             raise _prepare_error(node, snapshot, result.stderr)
-        prepare = container_command(name, folder, image, "sh", ["-c", prepare_command(MOUNT_POINT)])
+        prepare = container_command(name, folder, image, program="sh", options=["-c", prepare_command(MOUNT_POINT)])
         result = host.run(prepare, check=False, timeout_s=timeout_s)
         if not result.ok or "completed OK!" not in result.stderr:
             raise _prepare_error(node, snapshot, result.stderr)
@@ -145,7 +148,8 @@ def send_to_node(book: Book, host: Host, command: Script, chunks: Iterable[bytes
     Raises:
         WaitTimeout: The command accepted nothing for ``wait_timeout``, or did not finish within ``backup_timeout``.
     """
-    started, sent = time.monotonic(), 0
+    started = time.monotonic()
+    sent = 0
 
     def counted(show: Callable[[str], None]) -> Iterator[bytes]:
         nonlocal sent

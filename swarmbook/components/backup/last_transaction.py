@@ -27,5 +27,7 @@ def last_transaction_command(params: Params, name: str, folder: str, image: str,
     ]  # fmt: skip
     return sh(
         "@!{run} 2>&1 </dev/null | sed -n 's/.*WSREP: Recovered position: *//p' | tail -n 1",
-        run=container_command(name, folder, image, "sh", ["-c", temporary_server_script(params, options, include)]),
+        run=container_command(
+            name, folder, image, program="sh", options=["-c", temporary_server_script(params, options, include)]
+        ),
     )

@@ -78,7 +78,8 @@ def _extract(stream: Iterable[bytes], data: Path, timeout_s: int) -> None:
 
 
 def _read_tables(data: Path, settings: Sequence[str], timeout_s: int) -> TableReport:
-    config, login = data.with_name("my.cnf"), [f"--socket={data.with_name('socket')}"]
+    config = data.with_name("my.cnf")
+    login = [f"--socket={data.with_name('socket')}"]
     config.write_text("\n".join(["[mariadbd]", *settings, f"!include {data}/backup-my.cnf", ""]), "utf-8")
     files = [f"--defaults-file={config}", f"--datadir={data}", f"--tmpdir={data.parent}", *login]
     start = sh("@!{limit}; exec mariadbd @{options}", limit=RAISE_FILE_LIMIT, options=[*files, *_SERVER_OPTIONS])

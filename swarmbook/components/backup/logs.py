@@ -134,22 +134,23 @@ def parse_position(facts: Facts) -> BinlogPosition | None:
         return BinlogPosition(False) if "on" in values else None
     if not values["wsrep_cluster_state_uuid"]:  # The member has not joined a cluster yet.
         return None
-    history, (folder, _, _) = values["wsrep_cluster_state_uuid"], values["log"].rpartition("/")
+    history = values["wsrep_cluster_state_uuid"]
+    folder, _, _ = values["log"].rpartition("/")
     if not _UUID.fullmatch(history) or not _PATH_PATTERN.fullmatch(folder):
         raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
     last_seen = parse_target(values["seen"])
     domain = int(last_seen.source.partition("-")[0])
     return BinlogPosition(
-        True,
-        history,
-        last_seen.source,
-        highest_seqno(values["written"], domain),
-        folder,
-        number(values["now"], 1 << 33),
-        last_seen.number,
-        highest_seqno("".join(facts["oldest"]), domain),
-        replicated_gtids(values["written"], last_seen.source),
-        number("".join(facts["unlogged"]) or "0", 1 << 33),
+        on=True,
+        history=history,
+        source=last_seen.source,
+        number=highest_seqno(values["written"], domain),
+        folder=folder,
+        now=number(values["now"], 1 << 33),
+        used=last_seen.number,
+        oldest=highest_seqno("".join(facts["oldest"]), domain),
+        replicated_gtids=replicated_gtids(values["written"], last_seen.source),
+        unlogged=number("".join(facts["unlogged"]) or "0", 1 << 33),
     )
 
 
@@ -228,7 +229,9 @@ def log_sizes_probe(container: str, keep_from: str = "") -> Probe[dict[str, int]
 
     Before it measures, the probe purges the logs that are older than ``keep_from``.
     """
-    sql = f"PURGE BINARY LOGS TO '{keep_from}'; " * bool(keep_from) + "SHOW BINARY LOGS"
+    sql = "SHOW BINARY LOGS"
+    if keep_from:
+        sql = f"PURGE BINARY LOGS TO '{keep_from}'; {sql}"
     script = sh("@!{client}\nq -e @{sql} </dev/null 2>&1 | as sizes", client=_client_command(container), sql=sql)
 
     def read(facts: Facts) -> dict[str, int]:

@@ -84,7 +84,8 @@ def copy_backup(run: Callable[[Sink], tuple[bool, str]], write: Sink, template: 
     Raises:
         InvalidBackupStream: mariadb-backup failed, or its stream is damaged or truncated.
     """
-    started, reader = time.monotonic(), Reader()
+    started = time.monotonic()
+    reader = Reader()
 
     def sink(chunk: bytes) -> None:
         reader.feed(chunk)
@@ -95,9 +96,14 @@ def copy_backup(run: Callable[[Sink], tuple[bool, str]], write: Sink, template: 
         raise InvalidBackupStream(f"mariadb-backup failed: {output.strip()[-1500:] or 'no output'}")
     info = reader.end()
     return replace(
-        template, position=info.position, gtid=info.gtid, server=info.server, size=info.size, complete=True,
+        template,
+        position=info.position,
+        gtid=info.gtid,
+        server=info.server,
+        size=info.size,
+        complete=True,
         seconds=time.monotonic() - started,
-    )  # fmt: skip
+    )
 
 
 def backup_command(options: Script) -> Script:
@@ -162,19 +168,22 @@ class Reader:
         texts = {name: bytes(content).decode(errors="replace") for name, content in self._metadata.items()}
         info = "\n".join(text for name, text in texts.items() if name.endswith("backup_info"))
         galera_info = next((text for name, text in texts.items() if name.endswith("galera_info")), "")
-        position, version, gtids = (
-            _POSITION_PATTERN.fullmatch(galera_info),
-            _VERSION.search(info),
-            _GTID_LIST_PATTERN.search(info),
-        )
-        gtid = gtids[1] if gtids else position[3] if position and position[3] and "-" in position[3] else ""
+        position = _POSITION_PATTERN.fullmatch(galera_info)
+        version = _VERSION.search(info)
+        gtids = _GTID_LIST_PATTERN.search(info)
+        if gtids:
+            gtid = gtids[1]
+        elif position and position[3] and "-" in position[3]:
+            gtid = position[3]
+        else:
+            gtid = ""
         return BackupInfo(
-            self._size,
-            self._files,
-            position[1] if position else "",
-            int(position[2]) if position else -1,
-            gtid or "",
-            version[1] if version else "",
+            size=self._size,
+            files=self._files,
+            uuid=position[1] if position else "",
+            seqno=int(position[2]) if position else -1,
+            gtid=gtid or "",
+            server=version[1] if version else "",
         )
 
     def _header_size(self) -> int:
@@ -205,7 +214,8 @@ class Reader:
             if self._remaining > _MAX_CHUNK_BYTES:
                 raise InvalidBackupStream(f"a chunk is too large: {self._remaining:,} bytes")
             self._open_files.add(self._path)
-            self._checksum, self._in_payload = 0, True
+            self._checksum = 0
+            self._in_payload = True
             if not self._remaining:
                 self._read_payload(memoryview(b""))
         self._header.clear()

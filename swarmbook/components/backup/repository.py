@@ -42,7 +42,11 @@ def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
     password = book.cluster.secret(PASSWORD, params.backup_password)
     ca = read_ca_file(params, "backup_ca_file")
     return ShardedRepository(
-        repository_address(book), password, params.backup_timeout, lock_s or params.backup_timeout, ca
+        repository=repository_address(book),
+        password=password,
+        timeout_s=params.backup_timeout,
+        lock_s=lock_s or params.backup_timeout,
+        ca=ca,
     )
 
 
@@ -54,7 +58,8 @@ def repositories_used_by(cluster: Cluster) -> list[str]:
 
 def record_repository_use(book: Book) -> None:
     """Record that the repository holds backups. If it later disappears, swarmbook will not silently recreate it."""
-    used, address = repositories_used_by(book.cluster), repository_address(book)
+    used = repositories_used_by(book.cluster)
+    address = repository_address(book)
     if address not in used:
         write_atomic(book.cluster.folder / _REPOSITORIES_FILE, "".join(f"{each}\n" for each in (*used, address)))
 
@@ -94,7 +99,7 @@ def contents_to_restore(book: Book, restore_to: str, owner: str) -> Contents:
     days = (datetime.now(timezone.utc) - target.at).days + 2 if target and target.at else 0
     contents = contents_of(book, required=True, days=min(max(days, 0), 36500)) or Contents()
     if target and not target.at:
-        plan = plan_restore(target, contents.snapshots, contents.segments, owner, lambda _: b"")
+        plan = plan_restore(target, contents.snapshots, contents.segments, owner=owner, index_of=lambda _: b"")
         if isinstance(plan, Refusal):  # The target GTID may be older than the latest backup, so list the whole archive.
             return contents_of(book, required=True) or Contents()
     return contents

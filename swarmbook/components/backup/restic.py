@@ -44,34 +44,64 @@ from swarmbook.model.snapshots import (
 T = TypeVar("T")
 
 #: The name of the single file in a backup's snapshot, and in an archive segment's snapshot.
-BACKUP_FILE, SEGMENT_FILE = "galera.mbstream", "binlogs.tar"
+BACKUP_FILE = "galera.mbstream"
+SEGMENT_FILE = "binlogs.tar"
 #: The tag of the snapshot with which a scheduler records a successful test restore.
 TEST_RESTORE_TAG = "swarmbook-tested"
 SNAPSHOT_TAGS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TEST_RESTORE_TAG)
 #: Environment variables that would override the configured repository or password.
 _IGNORED_VARIABLES = (
-    "RESTIC_PASSWORD", "RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE", "RESTIC_REPOSITORY", "RESTIC_REPOSITORY_FILE"
-)  # fmt: skip
+    "RESTIC_PASSWORD",
+    "RESTIC_PASSWORD_COMMAND",
+    "RESTIC_PASSWORD_FILE",
+    "RESTIC_REPOSITORY",
+    "RESTIC_REPOSITORY_FILE",
+)
 _LOCKED_CODE_AND_PATTERN = (11, r"already locked")
 #: Each entry: exit code (0.17 and later), message pattern, error code, description, next action.
 _KNOWN_FAILURES = (
-    (12, r"wrong password|no key found", Code.REPOSITORY_PASSWORD, "the repository password is wrong",
-     "supply the password that the repository was created with: backup_password: file:PATH"),
-    (*_LOCKED_CODE_AND_PATTERN, Code.REPOSITORY_LOCKED,
-     "the repository is locked by a restic process that is still running or was killed",
-     "wait for that process; if no restic process is using the repository: restic -r REPOSITORY unlock --remove-all"),
-    (None, r"unable to open config file:.*(\(40[13]\)|40[13] [UF]|signature|Access Denied|[Aa]ccess [Kk]ey)", Code.REPOSITORY_FAILED,
-     "the repository's server refused the login",
-     "set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
-    (None, r"x509: ", Code.REPOSITORY_FAILED, "the certificate of the repository's server is not trusted",
-     "check the certificate's name and expiry; for a private CA, set backup_ca_file: PATH"),
-    (None, r"no space left|quota exceeded|[Ii]nsufficient [Ss]torage|Save\(.*\((500|507)\)", Code.REPOSITORY_FAILED,
-     "the repository cannot store data; its disk may be full",
-     "free or add space on the repository's storage, and repeat the command"),
-    (10, r"no such file or directory|does not exist|specified key does not exist|404 Not Found|unable to open config file|NoSuchBucket",
-     Code.REPOSITORY_NOT_THERE, "the repository was not found",
-     "correct backup_repository, or mount or start the repository's storage"),
-)  # fmt: skip
+    (
+        12,
+        r"wrong password|no key found",
+        Code.REPOSITORY_PASSWORD,
+        "the repository password is wrong",
+        "supply the password that the repository was created with: backup_password: file:PATH",
+    ),
+    (
+        *_LOCKED_CODE_AND_PATTERN,
+        Code.REPOSITORY_LOCKED,
+        "the repository is locked by a restic process that is still running or was killed",
+        "wait for that process; if no restic process is using the repository: restic -r REPOSITORY unlock --remove-all",
+    ),
+    (
+        None,
+        r"unable to open config file:.*(\(40[13]\)|40[13] [UF]|signature|Access Denied|[Aa]ccess [Kk]ey)",
+        Code.REPOSITORY_FAILED,
+        "the repository's server refused the login",
+        "set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+    ),
+    (
+        None,
+        r"x509: ",
+        Code.REPOSITORY_FAILED,
+        "the certificate of the repository's server is not trusted",
+        "check the certificate's name and expiry; for a private CA, set backup_ca_file: PATH",
+    ),
+    (
+        None,
+        r"no space left|quota exceeded|[Ii]nsufficient [Ss]torage|Save\(.*\((500|507)\)",
+        Code.REPOSITORY_FAILED,
+        "the repository cannot store data; its disk may be full",
+        "free or add space on the repository's storage, and repeat the command",
+    ),
+    (
+        10,
+        r"no such file or directory|does not exist|specified key does not exist|404 Not Found|unable to open config file|NoSuchBucket",
+        Code.REPOSITORY_NOT_THERE,
+        "the repository was not found",
+        "correct backup_repository, or mount or start the repository's storage",
+    ),
+)
 #: Matches only explicit "not found" messages, and not a 404 that is part of an ID, for example.
 _MISSING_REPOSITORY_PATTERN = re.compile(
     r"unable to open config file:.*(no such file or directory|does not exist|\b404 Not Found)|repository does not exist",
@@ -129,8 +159,10 @@ class Restic:
 
     def __init__(self, repository: str, password: Secret, timeout_s: float, lock_s: float = 0, ca: str = "") -> None:
         self.repository = repository
-        self._password, self._ca = password, ca
-        self._timeout_s, self._lock_s = timeout_s, lock_s
+        self._password = password
+        self._ca = ca
+        self._timeout_s = timeout_s
+        self._lock_s = lock_s
 
     # -- reading -------------------------------------------------------------------------------------------------
 
@@ -258,9 +290,10 @@ class Restic:
             _with_orphan_guard(process) as guard,
         ):
             backup_stream = BackupStream(
-                process, guard,
+                process,
+                guard,
                 lambda: self._error("restic stopped accepting the backup data", process.poll() or 1, _read(err)),
-            )  # fmt: skip
+            )
             yield backup_stream
             if backup_stream.committed:
                 if process.returncode != 0:
@@ -318,8 +351,12 @@ class Restic:
                 try:
                     process = subprocess.Popen(
                         ["restic", "--password-file", f"/dev/fd/{read}", *trust, *arguments],
-                        stdin=stdin, stdout=stdout or out, stderr=err, pass_fds=[read], env=_environment(self.repository),
-                    )  # fmt: skip
+                        stdin=stdin,
+                        stdout=stdout or out,
+                        stderr=err,
+                        pass_fds=[read],
+                        env=_environment(self.repository),
+                    )
                 except FileNotFoundError:
                     raise _not_installed_error() from None
                 finally:
@@ -384,7 +421,9 @@ class Restic:
                 and (code is Code.REPOSITORY_FAILED or number == _LOCKED_CODE_AND_PATTERN[0])
                 and re.search(pattern, stderr)
             ):
-                code, what, next_ = error_code, message, advice
+                code = error_code
+                what = message
+                next_ = advice
                 break
         return WorldError(
             f"{what}; it was not used" if code is Code.SNAPSHOT_DAMAGED else what,
@@ -407,7 +446,9 @@ class BackupStream:
     def __init__(
         self, process: subprocess.Popen[bytes], guard: subprocess.Popen[bytes], make_error: Callable[[], WorldError]
     ) -> None:
-        self._process, self._guard, self._error = process, guard, make_error
+        self._process = process
+        self._guard = guard
+        self._error = make_error
         self.committed = False
         #: The snapshot's ID, once it is saved.
         self.id = ""
@@ -452,8 +493,11 @@ def _with_orphan_guard(process: subprocess.Popen[bytes]) -> Iterator[subprocess.
     with translate_errors("restic could not be started", where="here"):
         guard = subprocess.Popen(
             ["/bin/sh", "-c", _ORPHAN_GUARD, "sh", str(process.pid)],
-            stdin=subprocess.PIPE, stdout=process.stdin, stderr=subprocess.DEVNULL, start_new_session=True,
-        )  # fmt: skip
+            stdin=subprocess.PIPE,
+            stdout=process.stdin,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+        )
     try:
         yield guard
     finally:

@@ -155,9 +155,14 @@ class Scheduler:
     """One member's scheduler. ``login`` and ``password`` are those of the repository."""
 
     def __init__(self, schedule: Schedule, login: Secret, password: Secret) -> None:
-        self.schedule, self._login = schedule, login
+        self.schedule = schedule
+        self._login = login
         self._restic = ShardedRepository(
-            schedule.repository, password, schedule.timeout_s, schedule.wait_s, schedule.ca
+            repository=schedule.repository,
+            password=password,
+            timeout_s=schedule.timeout_s,
+            lock_s=schedule.wait_s,
+            ca=schedule.ca,
         )
         # Use a shorter timeout for listings, so that the status reports an unresponsive repository long before a backup
         # would time out.
@@ -198,7 +203,8 @@ class Scheduler:
         return not message
 
     def _run_task(self, task: str, work: Callable[[], None]) -> None:
-        started, failures = time.monotonic(), self._failures[task][0] + 1
+        started = time.monotonic()
+        failures = self._failures[task][0] + 1
         if self._attempt(f"{task}_error", work):
             self._failures[task] = 0, 0.0
         else:
@@ -214,7 +220,8 @@ class Scheduler:
 
     def run_round(self) -> None:
         """Read the repository, and do the work that is due."""
-        schedule, now = self.schedule, datetime.now(timezone.utc)
+        schedule = self.schedule
+        now = datetime.now(timezone.utc)
         # Check for a running worker before listing the repository, because a backup that finishes during the listing
         # may be missing from the result.
         busy = self._worker.is_alive()
@@ -253,9 +260,23 @@ class Scheduler:
         self._start_worker(needed, untested, busy=busy, writable=writable == "1")
         add_shard = self._may_start("shard", needed=self._listing.is_full)
         self._publish_tasks(oldest_backup=own_backups[0].time if own_backups else now)
-        template = Segment("", now, schedule.cluster, schedule.database, schedule.member, scheduled=True)
+        template = Segment(
+            id="",
+            time=now,
+            cluster=schedule.cluster,
+            database=schedule.database,
+            member=schedule.member,
+            scheduled=True,
+        )
         shard = self._restic.shard(self._listing.open_shard)
-        run = ArchiveRun(self, shard, template, {schedule.node: Member("", log)}, bases, log)
+        run = ArchiveRun(
+            source=self,
+            restic=shard,
+            template=template,
+            members={schedule.node: Member("", log)},
+            coverages=bases,
+            log=log,
+        )
         if bases and (archive_due(schedule, stored or bases[-1].base, now) or (gap and log.oldest < gap[0])):
             run.archive()
             self._publish(last, run.new_segments[-1], contents.test_restore_times)
@@ -270,7 +291,8 @@ class Scheduler:
 
     def _purge_archived_logs(self, log: BinlogPosition, gaps: Sequence[Span]) -> None:
         # Purge down to 90% of the limit, which leaves room for the logs that are written before the next round.
-        node, max_bytes = self.schedule.node, (self.schedule.binlog_max_mb << 20) * 9 // 10
+        node = self.schedule.node
+        max_bytes = (self.schedule.binlog_max_mb << 20) * 9 // 10
         if sum((sizes := self.ask(node, log_sizes_probe(""))).values()) > max_bytes:
             # Ignore archive gaps older than the member's oldest log, or they would block purging forever.
             archived = min((first - 1 for first, last in gaps if last > log.oldest), default=log.number)
@@ -287,7 +309,8 @@ class Scheduler:
             tasks.append(("restore", lambda: self._test_restore(untested)))
         self._overdue = self._overdue + 1 if tasks and not busy and not self._any_scheduler_busy() else 0
         if backup_due(self.schedule, self._overdue, writable=writable):
-            self._overdue, busy = 0, True
+            self._overdue = 0
+            busy = True
             self._worker = threading.Thread(target=self._run_task, name=tasks[0][0], args=tasks[0], daemon=True)
             self._worker.start()
         if busy and self._worker.name == "restore":
@@ -298,7 +321,8 @@ class Scheduler:
         with _listen_on_busy_port():
             stream = self._restic.stream(backup.id, BACKUP_FILE, schedule.wait_s)
             report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s)
-            tags, sums = [TEST_RESTORE_TAG, f"backup={backup.short_id}"], json.dumps(report.checksums).encode()
+            tags = [TEST_RESTORE_TAG, f"backup={backup.short_id}"]
+            sums = json.dumps(report.checksums).encode()
             self._restic.save(schedule.cluster, tags, "checksums.json", lambda write: write(sums))
         logging.info("test restore of %s complete: %d tables", backup.short_id, len(report.tables))
 
@@ -313,8 +337,11 @@ class Scheduler:
 
     def _back_up(self) -> None:
         schedule = self.schedule
-        now, token = datetime.now(timezone.utc), secrets.token_hex(8)
-        template = Snapshot("", now, schedule.cluster, schedule.database, schedule.member, token=token)
+        now = datetime.now(timezone.utc)
+        token = secrets.token_hex(8)
+        template = Snapshot(
+            id="", time=now, cluster=schedule.cluster, database=schedule.database, member=schedule.member, token=token
+        )
 
         def copy(write: Callable[[bytes], None]) -> Snapshot:
             if (log := self._position()) is None:
@@ -366,9 +393,12 @@ class Scheduler:
 
     def ask(self, node: str, probe: Probe[T]) -> T:
         result = subprocess.run(
-            ["sh", "-c", probe.command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            timeout=self.schedule.wait_s, check=False,
-        )  # fmt: skip
+            ["sh", "-c", probe.command],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            timeout=self.schedule.wait_s,
+            check=False,
+        )
         return probe.answer(result.stdout.decode(errors="replace"), node)
 
     def stream_output(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:

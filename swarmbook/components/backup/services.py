@@ -40,17 +40,30 @@ def node_repository(params: Params) -> str:
 
 def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
     """Build the stack file. ``secrets`` maps each member's node to its Swarm secret names, by file name."""
-    name, services = backup_stack(params), {}
+    name = backup_stack(params)
+    services = {}
     # Applications tend to use the first members, so the last member is the first choice for backups.
     ranks = [f"{name}_{node}" for node in reversed(params.members())]
     settings = [line for key, line in custom_settings(params).items() if _DATADIR_SETTINGS.fullmatch(key)]
     for node in params.members():
         schedule = Schedule(
-            params.cluster, params.mariadb_cluster_name, node, node_repository(params), f"{name}_{node}", ranks,
-            params.backup_hours * 3600, params.archive_seconds, params.archive_days, params.backup_timeout,
-            params.wait_timeout, read_ca_file(params, "backup_ca_file"), params.backup_test_restores,
-            params.with_endpoint and len(ranks) > 1, settings, params.mariadb_binlog_max_mb if params.mariadb_binlog_days else 0,
-        )  # fmt: skip
+            cluster=params.cluster,
+            database=params.mariadb_cluster_name,
+            node=node,
+            repository=node_repository(params),
+            service=f"{name}_{node}",
+            services=ranks,
+            backup_s=params.backup_hours * 3600,
+            archive_s=params.archive_seconds,
+            archive_days=params.archive_days,
+            timeout_s=params.backup_timeout,
+            wait_s=params.wait_timeout,
+            ca=read_ca_file(params, "backup_ca_file"),
+            tests=params.backup_test_restores,
+            has_readers=params.with_endpoint and len(ranks) > 1,
+            settings=settings,
+            binlog_max_mb=params.mariadb_binlog_max_mb if params.mariadb_binlog_days else 0,
+        )
         service = {
             "image": image,
             "init": True,

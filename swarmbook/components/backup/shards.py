@@ -48,14 +48,17 @@ class ShardedRepository(Restic):
     def __init__(self, repository: str, password: Secret, timeout_s: float, lock_s: float = 0, ca: str = "") -> None:
         super().__init__(repository, password, timeout_s, lock_s, ca)
         #: The shard for new segments (empty for the main repository) and whether it is full, as of the last listing.
-        self.open_shard, self.is_full = "", False
+        self.open_shard = ""
+        self.is_full = False
         self._closed: dict[_Pointer, list[Segment]] = {}
         self._unannounced = ""
 
     def shard(self, name: str) -> Restic:
         """Return one shard, or only the main repository if the name is empty."""
         address = f"{self.repository.rstrip('/')}/{name}" if name else self.repository
-        return Restic(address, self._password, self._timeout_s, self._lock_s, self._ca)
+        return Restic(
+            repository=address, password=self._password, timeout_s=self._timeout_s, lock_s=self._lock_s, ca=self._ca
+        )
 
     def contents(self, since: datetime | None = None) -> Contents | None:
         """List all backups, and at least the segments that are needed to restore any time from ``since`` on.
@@ -68,12 +71,15 @@ class ShardedRepository(Restic):
         )
         if listing is None:
             return None
-        (main, pointers), now = listing, datetime.now(timezone.utc)
+        main, pointers = listing
+        now = datetime.now(timezone.utc)
         bases = {
             each.owner: each.time for each in main.snapshots if since and each.complete and each.completed_at <= since
         }
         start = min(bases.values(), default=None)
-        segments, open_shard, size = list(main.segments), "", len(main.segments)
+        segments = list(main.segments)
+        open_shard = ""
+        size = len(main.segments)
         self._closed = {each: self._closed[each] for each in pointers if each in self._closed}
         for pointer, successor in zip_longest(pointers, pointers[1:]):
             closed = successor is not None and successor.time < now - _SHARD_OVERLAP
@@ -85,8 +91,10 @@ class ShardedRepository(Restic):
             if closed:
                 self._closed[pointer] = own
             elif pointer.time <= now:
-                open_shard, size = pointer.name, len(own)
-        self.open_shard, self.is_full = open_shard, size >= SHARD_SEGMENTS
+                open_shard = pointer.name
+                size = len(own)
+        self.open_shard = open_shard
+        self.is_full = size >= SHARD_SEGMENTS
         return replace(main, segments=sorted(segments, key=lambda each: (each.time, each.id)))
 
     def add_shard(self, cluster: str) -> None:
@@ -138,9 +146,11 @@ class ShardedRepository(Restic):
             f"to continue without its binary logs: restic -r {shell_quoted(self.repository)} forget {pointer.id[:8]}"
         )
         try:
-            contents, problem = shard.contents(), "not found"
+            contents = shard.contents()
+            problem = "not found"
         except WorldError as error:
-            contents, problem = None, f"{error.what}: {error.seen}"
+            contents = None
+            problem = f"{error.what}: {error.seen}"
         if contents is None:
             raise WorldError(
                 "a part of the binary log archive cannot be read",

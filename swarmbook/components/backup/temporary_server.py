@@ -47,8 +47,8 @@ def start_server(book: Book, host: Host, name: str, image: str, folder: str, opt
         name,
         folder,
         image,
-        "sh",
-        ["-c", sh("@!{limit}; @!{server}", limit=RAISE_FILE_LIMIT, server=server)],
+        program="sh",
+        options=["-c", sh("@!{limit}; @!{server}", limit=RAISE_FILE_LIMIT, server=server)],
         detach=True,
     )
     host.run(sh("@!{run} >/dev/null", run=run))

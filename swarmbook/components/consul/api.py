@@ -49,7 +49,10 @@ class ConsulApi:
     def __init__(
         self, name: str, endpoint: Endpoint, ca: Path, token: Secret, adapter: BaseAdapter | None = None
     ) -> None:
-        self.name, self._endpoint, self._ca, self._adapter = name, endpoint, ca, adapter
+        self.name = name
+        self._endpoint = endpoint
+        self._ca = ca
+        self._adapter = adapter
         self._base = f"https://{endpoint}/v1"
         self._session = requests.Session()
         limit_responses(self._session)
@@ -70,7 +73,7 @@ class ConsulApi:
         Raises:
             ConsulUnreachable: The agent did not respond, or its certificate was not issued by the cluster's CA.
         """
-        return self._send(method, path, {}, body, query)
+        return self._send(method, path, headers={}, body=body, query=query)
 
     def with_token(self, token: Secret) -> ConsulApi:
         """Return a client for the same agent that uses another token."""
@@ -78,12 +81,12 @@ class ConsulApi:
 
     def request_bootstrap_token(self) -> requests.Response:
         """Request the bootstrap token, which Consul issues only once."""
-        return self._send("PUT", "acl/bootstrap", {_AUTH_HEADER: None}, None, {})
+        return self._send("PUT", path="acl/bootstrap", headers={_AUTH_HEADER: None}, body=None, query={})
 
     def anonymous_status(self, path: str) -> int:
         """Return the HTTP status of a GET request without a token."""
         # A header value of None makes requests omit the session's token header.
-        return self._send("GET", path, {_AUTH_HEADER: None}, None, {}).status_code
+        return self._send("GET", path, headers={_AUTH_HEADER: None}, body=None, query={}).status_code
 
     def _send(
         self, method: str, path: str, headers: Mapping[str, str | None], body: Any, query: Mapping[str, str]

@@ -207,14 +207,21 @@ def desired_consul(
     salt = stack.salt_of(book.cluster)
     names = {role: stack.secret_name(salt, f"consul-{role}", content) for role, content in keys.items()}
     dns_token_key = "dns" if version >= _DNS_TOKEN_SINCE else "default"
-    configs, private, tokens = {}, {}, {dns.name: dns}
+    configs = {}
+    private = {}
+    tokens = {dns.name: dns}
     ca = book.authority(Purpose.CONSUL)
     for name, node in nodes.items():
         role = "server" if name in managers else "client"
         agent = Token.of(book, f"agent-{name}", _agent_rules(name, role), f"consul-agent-{name}-token")
         leaf = book.leaf(Purpose.CONSUL, name, certificate_names(node, role, params.datacenter), KeyUsage.PEER)
         configs[name] = agent_config(
-            params, node, role, servers, nameservers.get(name, ()), version >= TLS_STANZA_SINCE
+            params,
+            node,
+            role,
+            servers=servers,
+            nameservers=nameservers.get(name, ()),
+            modern=version >= TLS_STANZA_SINCE,
         )
         private[name] = {
             "tokens.json": json.dumps(
@@ -227,14 +234,14 @@ def desired_consul(
         }
         tokens[agent.name] = agent
     return DesiredConsul(
-        book.cluster.name,
-        stack_file(book.cluster.name, image, names["server"], names["client"]),
-        configs,
-        private,
-        {names[r]: keys[r] for r in keys},
-        tokens,
-        gossip,
-        cas_in_rotation(book, Purpose.CONSUL),
-        params.consul_source == "debian",
-        bool(params.consul_version),
+        cluster=book.cluster.name,
+        document=stack_file(book.cluster.name, image, names["server"], names["client"]),
+        configs=configs,
+        private=private,
+        secrets={names[r]: keys[r] for r in keys},
+        tokens=tokens,
+        gossip=gossip,
+        rotating_cas=cas_in_rotation(book, Purpose.CONSUL),
+        raft_risk_accepted=params.consul_source == "debian",
+        version_requested=bool(params.consul_version),
     )

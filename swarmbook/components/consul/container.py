@@ -37,7 +37,8 @@ class ConsulContainer(BaseAdapter):
 
     def __init__(self, engine: Engine, image: str, files: Mapping[str, str | bytes], node: str) -> None:
         super().__init__()
-        self._containers, self._node = Containers(engine), node
+        self._containers = Containers(engine)
+        self._node = node
         self.last_request = ""
         self._id = self._containers.create(
             ContainerSpec(image, {}, {}, Privileges(), entrypoint=["sleep", str(_LIFETIME_S)], auto_remove=True)
@@ -76,7 +77,8 @@ class ConsulContainer(BaseAdapter):
         if not output.startswith("HTTP/"):
             raise requests.ConnectionError("no HTTP response")
         response = requests.Response()
-        response.status_code, response.encoding = int(output.split()[1]), "utf-8"
+        response.status_code = int(output.split()[1])
+        response.encoding = "utf-8"
         response.raw = io.BytesIO(output.partition("\r\n\r\n")[2].encode())
         return response
 

@@ -35,7 +35,8 @@ class Listener:
 
     def conflicts_with(self, config: Mapping[str, Any]) -> bool:
         """Tell whether this socket occupies an address and port that an agent's configuration requires."""
-        ports, addresses = config["ports"], config["addresses"]
+        ports = config["ports"]
+        addresses = config["addresses"]
         required = {
             str(ports["dns"]): {addresses["dns"]},
             str(ports["https"]): set(addresses["https"].split()),

@@ -34,10 +34,12 @@ from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import Purpose
 
-_NODE, _ADDRESS = "self-test", "127.0.0.10"
+_NODE = "self-test"
+_ADDRESS = "127.0.0.10"
 #: A second agent at this address stands in for the upstream name server.
 _UPSTREAM_DNS = "127.0.0.11"
-_SERVICE, _SERVICE_ADDRESS = "galera", "127.0.0.12"
+_SERVICE = "galera"
+_SERVICE_ADDRESS = "127.0.0.12"
 
 
 def ensure_tested(engine: Engine, image: str, timeout_s: int) -> None:
@@ -51,7 +53,13 @@ def ensure_tested(engine: Engine, image: str, timeout_s: int) -> None:
         return
     version = engine.image_labels(image)[CONSUL_VERSION]
     with doing("here", f"testing Consul {version}"), _temporary_book(timeout_s) as book:
-        desired = desired_consul(book, {_NODE: (_UPSTREAM_DNS,)}, [_NODE], tuple(map(int, version.split("."))), image)
+        desired = desired_consul(
+            book,
+            nameservers={_NODE: (_UPSTREAM_DNS,)},
+            managers=[_NODE],
+            version=tuple(map(int, version.split("."))),
+            image=image,
+        )
         with contextlib.closing(ConsulContainer(engine, image, _agent_files(desired), _NODE)) as server:
             try:
                 _run_tests(book, desired, server)
@@ -65,7 +73,19 @@ def _temporary_book(timeout_s: int) -> Iterator[Book]:
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as root:
         params = Params(cluster=_NODE, nodes=[_NODE], swarm_managers=1, wait_timeout=timeout_s)
         cluster = Cluster(params.cluster, Path(root))
-        cluster.save_nodes([Node(_NODE, _NODE, _ADDRESS, _ADDRESS, Endpoint(_ADDRESS, 22), "")], "lab")
+        cluster.save_nodes(
+            [
+                Node(
+                    name=_NODE,
+                    id=_NODE,
+                    private_address=_ADDRESS,
+                    public_address=_ADDRESS,
+                    ssh=Endpoint(_ADDRESS, 22),
+                    host_key="",
+                )
+            ],
+            "lab",
+        )
         with Book("", params, cluster=cluster) as book:
             yield book
 

@@ -88,7 +88,8 @@ def refuse_version_change(version: tuple[int, ...], deployed: tuple[int, ...], r
         if deployed >= TLS_STANZA_SINCE:
             alternative = f"to upgrade in steps, first set a 2.{_release_index(deployed) + _MAX_UPGRADE_RELEASES - _RELEASE_INDEX_OF_2_0}.x version"
     elif not requested:
-        reason, alternative = "consul_version is not set", f"to upgrade, set consul_version: {new}"
+        reason = "consul_version is not set"
+        alternative = f"to upgrade, set consul_version: {new}"
     else:
         return
     raise WorldError(
@@ -116,11 +117,11 @@ def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]
     is_open = bool(clients) and clients_can_write_raft(version)
     actual = "servers alone"
     if is_open:
-        actual = (
-            f"servers, and clients on {', '.join(clients)}" + " (risk accepted with consul_source: debian)" * accepted
-        )
+        actual = f"servers, and clients on {', '.join(clients)}"
+        if accepted:
+            actual += " (risk accepted with consul_source: debian)"
     expected = "servers alone, or as accepted"
-    return [Check("cluster", f"who may write raft ({_CVE})", expected, actual, accepted or not is_open)]
+    return [Check("cluster", f"who may write raft ({_CVE})", wanted=expected, seen=actual, ok=accepted or not is_open)]
 
 
 def version_check(version: tuple[int, ...]) -> list[Check]:
@@ -129,7 +130,7 @@ def version_check(version: tuple[int, ...]) -> list[Check]:
         return []
     old = version < TLS_STANZA_SINCE
     origin = " of Debian 11, which gets no security updates" if old else ", HashiCorp's signed release"
-    return [Check("cluster", "Consul", "any", f"{_format_version(version)}{origin}", True)]
+    return [Check("cluster", "Consul", wanted="any", seen=f"{_format_version(version)}{origin}", ok=True)]
 
 
 def _format_version(version: tuple[int, ...]) -> str:

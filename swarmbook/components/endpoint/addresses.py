@@ -98,19 +98,20 @@ def published_endpoints(book: Book, role: str) -> Mapping[str, Endpoint]:
 
 
 def _address_for(book: Book, role: str) -> Address:
-    params, folder = book.params, book.cluster.folder
+    params = book.params
+    folder = book.cluster.folder
     direct = list(published_endpoints(book, role).values())
     first = direct[0] if direct else Endpoint(endpoint_name(params, role), 3306)
     password_file = folder / "secrets" / f"{params.mariadb_cluster_name}-password"
     # The value "generate" is not a password. It tells swarmbook to generate one.
     generated = bool(params.mariadb_user) and params.mariadb_password == "generate"  # noqa: S105
     return Address(
-        first.host,
-        first.port,
-        "" if direct else params.overlay_network,
-        tuple(str(endpoint) for endpoint in direct[1:]),
-        params.mariadb_user,
-        params.mariadb_database,
-        str(folder / "pki" / "database" / "ca.pem"),
-        str(password_file) if generated else "",
+        host=first.host,
+        port=first.port,
+        network="" if direct else params.overlay_network,
+        others=tuple(str(endpoint) for endpoint in direct[1:]),
+        user=params.mariadb_user,
+        database=params.mariadb_database,
+        ca=str(folder / "pki" / "database" / "ca.pem"),
+        password_file=str(password_file) if generated else "",
     )

@@ -37,7 +37,8 @@ def _requires_client_certificate(endpoint: Endpoint) -> bool:
     # A plain SSLContext skips loading the public CAs, which would take 20 ms.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # This client only tests for rejection, so it does not verify the server.
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     try:
         with (
             socket.create_connection((endpoint.host, endpoint.port), timeout=10) as raw,

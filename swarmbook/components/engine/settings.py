@@ -39,14 +39,16 @@ def refuse_unsupported_driver(host: str, driver: str, under: Sequence[str]) -> N
         return
     filesystem = under[0]
     if driver == "devicemapper":
-        expected, supported, actual = "overlay2 or btrfs", False, f"devicemapper, which Docker {OLDEST_ENGINE} removed"
+        expected = "overlay2 or btrfs"
+        supported = False
+        actual = f"devicemapper, which Docker {OLDEST_ENGINE} removed"
     elif driver == "btrfs":
-        expected, supported, actual = "btrfs", filesystem == "btrfs", filesystem
+        expected = "btrfs"
+        supported = filesystem == "btrfs"
+        actual = filesystem
     else:
-        expected, supported = (
-            "ext4, btrfs, or xfs created with ftype=1",
-            filesystem in ("ext4", "btrfs", "xfs") and "ftype=0" not in under,
-        )
+        expected = "ext4, btrfs, or xfs created with ftype=1"
+        supported = filesystem in ("ext4", "btrfs", "xfs") and "ftype=0" not in under
         actual = " ".join(under)
     if not supported:
         raise WorldError(
@@ -148,7 +150,8 @@ def merge_settings(host: str, existing: str, ours: Mapping[str, Any], started_wi
         settings = json.loads(existing) if existing.strip() else {}
         if not isinstance(settings, dict):
             raise ValueError("not an object")
-        options, labels = settings.get("log-opts") or {}, settings.get("labels") or []
+        options = settings.get("log-opts") or {}
+        labels = settings.get("labels") or []
         if (
             not isinstance(options, dict)
             or not isinstance(labels, list)

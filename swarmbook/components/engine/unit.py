@@ -8,10 +8,21 @@ from collections.abc import Iterable, Iterator, Sequence
 _MAX_LENGTH = 4096
 #: The daemon.json key of each dockerd option whose name differs.
 _DAEMON_JSON_KEYS = {
-    "dns-opt": "dns-opts", "exec-opt": "exec-opts", "host": "hosts", "label": "labels", "log-opt": "log-opts",
-    "storage-opt": "storage-opts", "graph": "data-root", "b": "bridge", "D": "debug", "G": "group", "g": "data-root",
-    "H": "hosts", "l": "log-level", "s": "storage-driver",
-}  # fmt: skip
+    "dns-opt": "dns-opts",
+    "exec-opt": "exec-opts",
+    "host": "hosts",
+    "label": "labels",
+    "log-opt": "log-opts",
+    "storage-opt": "storage-opts",
+    "graph": "data-root",
+    "b": "bridge",
+    "D": "debug",
+    "G": "group",
+    "g": "data-root",
+    "H": "hosts",
+    "l": "log-level",
+    "s": "storage-driver",
+}
 
 
 def parse_exec_start(files: Iterable[str]) -> str:

@@ -65,40 +65,41 @@ def evaluate_open_ports(params: Params, node: Node, opened: Sequence[Port], *, b
         before_wall: Whether the firewall is not installed yet. Open ports are then reported without failing.
     """
     if reason := _skip_reason(node):
-        return Check(node.name, _CHECK_NAME, "-", f"not looked at: {reason}", True)
+        return Check(node.name, _CHECK_NAME, wanted="-", seen=f"not looked at: {reason}", ok=True)
     listed = ", ".join(f"{port} ({port.what})" for port in opened)
     if not opened:
-        return Check(node.name, _CHECK_NAME, "shut", "shut", True)
+        return Check(node.name, _CHECK_NAME, wanted="shut", seen="shut", ok=True)
     if not params.walled():
         return Check(
             node.name,
             _CHECK_NAME,
-            "-",
-            f"open at {node.public_address}: {listed}; the firewall is disabled (firewall: never)",
-            True,
+            wanted="-",
+            seen=f"open at {node.public_address}: {listed}; the firewall is disabled (firewall: never)",
+            ok=True,
         )
     actual = f"open at {node.public_address}: {listed}"
     if before_wall:
-        return Check(node.name, _CHECK_NAME, "shut when 03 has run", f"{actual}; notebook 03 closes them", True)
+        return Check(
+            node.name, _CHECK_NAME, wanted="shut when 03 has run", seen=f"{actual}; notebook 03 closes them", ok=True
+        )
     return Check(
         node.name,
         _CHECK_NAME,
-        "shut",
-        f"{actual}; to close them: swarmbook run PARAMS --only 03",
-        False,
-        Code.PORTS_OPEN,
+        wanted="shut",
+        seen=f"{actual}; to close them: swarmbook run PARAMS --only 03",
+        ok=False,
+        code=Code.PORTS_OPEN,
     )
 
 
 def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, before_wall: bool) -> list[Check]:
     """Try the TCP ports at each node's public address concurrently, and judge them with :func:`evaluate_open_ports`."""
-    attempts = {
-        f"{node.name} {port.number}": (node, port)
-        for node in nodes
-        if not _skip_reason(node)
-        for port in ports
-        if port.protocol == "tcp"
-    }
+    attempts = {}
+    for node in nodes:
+        if not _skip_reason(node):
+            for port in ports:
+                if port.protocol == "tcp":
+                    attempts[f"{node.name} {port.number}"] = (node, port)
 
     def is_exposed(attempt: tuple[Node, Port]) -> bool:
         node, port = attempt
@@ -108,10 +109,11 @@ def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *,
         )
 
     opened = [attempts[name] for name, is_open in fan_out(is_exposed, attempts, _CONCURRENCY).items() if is_open]
-    return [
-        evaluate_open_ports(params, node, [port for other, port in opened if other is node], before_wall=before_wall)
-        for node in nodes
-    ]
+    checks = []
+    for node in nodes:
+        open_ports = [port for other, port in opened if other is node]
+        checks.append(evaluate_open_ports(params, node, open_ports, before_wall=before_wall))
+    return checks
 
 
 def public_port_checks(book: Book, *, before_wall: bool) -> list[Check]:

@@ -114,20 +114,18 @@ def required_rules(firewall: HostFirewall, own: str, peers: Sequence[str], ports
             'protocol value="esp"',
         ]
         zone = dict(firewall.zones).get(own, "")
-        return tuple(
-            f'{store} {zone} {_FIREWALLD_MARKER}family="ipv4" source address="{peer}" {match} accept'
-            for store in ("runtime", "permanent")
-            for peer in peers
-            for match in allowed
-        )
+        rules = []
+        for store in ("runtime", "permanent"):
+            for peer in peers:
+                prefix = f'{store} {zone} {_FIREWALLD_MARKER}family="ipv4" source address="{peer}"'
+                rules += [f"{prefix} {match} accept" for match in allowed]
+        return tuple(rules)
     if firewall.manager == "ufw":
         local = [port for port in ports if AllowedSources.CONTAINERS in port.users]
-        rules = [
-            f"from {peer} {to}" for peer in peers for to in (*_ufw_targets(own, node_ports), f"to {own} proto esp")
-        ]
-        rules += [
-            f"in on {bridge} {to}" for bridge in ("docker0", "docker_gwbridge") for to in _ufw_targets(own, local)
-        ]
+        targets = (*_ufw_targets(own, node_ports), f"to {own} proto esp")
+        rules = [f"from {peer} {to}" for peer in peers for to in targets]
+        for bridge in ("docker0", "docker_gwbridge"):
+            rules += [f"in on {bridge} {to}" for to in _ufw_targets(own, local)]
         return tuple(f"ufw allow {rule}{_UFW_MARKER}" for rule in rules)
     return ()
 

@@ -115,6 +115,9 @@ def rules_for(
         *accepted,
         *dropped,
     ]
+    client_sets: list[str] = []
+    for client_port, networks in clients.items():
+        client_sets += address_set(f"clients_{client_port}", "; flags interval; auto-merge", networks)
     return "\n".join(
         [
             "# Made by swarmbook's phase 03; 90 removes it. The next run puts back what is changed here.",
@@ -123,11 +126,7 @@ def rules_for(
             f"delete table inet {TABLE}",
             f"table inet {TABLE} {{",
             *address_set("nodes", "", sorted({*nodes, *near})),
-            *(
-                row
-                for port, networks in clients.items()
-                for row in address_set(f"clients_{port}", "; flags interval; auto-merge", networks)
-            ),
+            *client_sets,
             "  chain entrance {",
             "    type filter hook prerouting priority mangle; policy accept;",
             *(f"    {rule}" for rule in body),
@@ -184,7 +183,8 @@ def _parse_hash(lines: Sequence[str]) -> str:
 
 
 def _parse_firewall(facts: Facts) -> FirewallState:
-    listed, confirmed = _parse_hash(facts["listed"]), _parse_hash(facts["confirmed"])
+    listed = _parse_hash(facts["listed"])
+    confirmed = _parse_hash(facts["confirmed"])
     return FirewallState(
         rules=_parse_hash(facts["rules"]),
         loaded=bool(listed),

@@ -75,7 +75,11 @@ class AgentStatus:
         """The member's role: ``replica``, ``writer``, ``reader`` or ``neither``."""
         if self.replica is not None:
             return "replica"
-        return "writer" if self.writer else "reader" if self.reader else "neither"
+        if self.writer:
+            return "writer"
+        if self.reader:
+            return "reader"
+        return "neither"
 
 
 _SCRIPT = """c=$(@!{running} -q | head -n 1)
@@ -96,21 +100,25 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
     if not output:
         return None
     data = json.loads(output)
-    writer_name, asked, standby = str(data["writer_is"]), data.get("asked"), data.get("standby")
+    writer_name = str(data["writer_is"])
+    asked = data.get("asked")
+    standby = data.get("standby")
+    if asked is not None:
+        asked = name(str(asked)) if asked else ""
     return AgentStatus(
-        container_id("".join(facts["container"])),
-        data["writer"] is True,
-        data["reader"] is True,
-        data["read_only"] is not False,
-        line(str(data["state"])),
-        number(str(data["term"])),
-        name(writer_name) if writer_name else "",
-        None if asked is None else name(str(asked)) if asked else "",
-        line(str(standby["of"])) if standby else "",
-        _parse_replica(standby) if standby and "state" in standby else None,
-        data.get("full") is True,
-        line(str(data.get("blocked_by", ""))),
-        line(str(dict(data.get("progress", {})).get("cause", ""))),
+        container=container_id("".join(facts["container"])),
+        writer=data["writer"] is True,
+        reader=data["reader"] is True,
+        read_only=data["read_only"] is not False,
+        state=line(str(data["state"])),
+        term=number(str(data["term"])),
+        writer_is=name(writer_name) if writer_name else "",
+        asked=asked,
+        follows=line(str(standby["of"])) if standby else "",
+        replica=_parse_replica(standby) if standby and "state" in standby else None,
+        full=data.get("full") is True,
+        blocked_by=line(str(data.get("blocked_by", ""))),
+        stall=line(str(dict(data.get("progress", {})).get("cause", ""))),
     )
 
 

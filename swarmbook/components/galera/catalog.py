@@ -39,7 +39,8 @@ EXECUTE IMMEDIATE @q"""  # noqa: S608 - constants
 
 #: Matches a grant's database name only if it has no wildcards. GRANT treats ``%`` and an unescaped ``_`` as wildcards.
 _LITERAL_DATABASE_NAME = re.compile(r"([A-Za-z0-9. \u00a1-\uffff-]|\\_)+")
-_USER, _PRIVILEGE = re.compile(USER_PATTERN), re.compile("[A-Z]+( [A-Z]+)*")
+_USER = re.compile(USER_PATTERN)
+_PRIVILEGE = re.compile("[A-Z]+( [A-Z]+)*")
 
 
 @dataclass(frozen=True)
@@ -101,7 +102,15 @@ def _parse_catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
     accounts = []
     for user, host, locked, marked in kinds["account"]:
         managed = _parse_bool(marked) and host == "%" and bool(_USER.fullmatch(user))
-        accounts.append(Account(line(user), line(host), managed, _parse_bool(locked), f"{user}@{host}" in definers))
+        accounts.append(
+            Account(
+                user=line(user),
+                host=line(host),
+                managed=managed,
+                locked=_parse_bool(locked),
+                definer=f"{user}@{host}" in definers,
+            )
+        )
     grants: dict[str, dict[str, frozenset[str]]] = {}
     other: dict[str, frozenset[str]] = {}
     others = list(kinds.get("other", ()))
@@ -115,10 +124,17 @@ def _parse_catalog(rows: Iterable[Sequence[Any]]) -> Catalog:
             grants.setdefault(line(user), {})[database] = privileges
     for user, description in others:
         other[line(user)] = other.get(line(user), frozenset()) | {line(description)}
-    ((lowercase,),), ((source, following),) = kinds["lowercase"], kinds.get("following", [("", 0)])
+    ((lowercase,),) = kinds["lowercase"]
+    ((source, following),) = kinds.get("following", [("", 0)])
     databases = frozenset(line(name) for (name,) in kinds["database"])
     return Catalog(
-        databases, tuple(accounts), grants, other, _parse_bool(lowercase), line(source), _parse_bool(following)
+        databases=databases,
+        accounts=tuple(accounts),
+        grants=grants,
+        other_privileges=other,
+        lowercase=_parse_bool(lowercase),
+        source=line(source),
+        following=_parse_bool(following),
     )
 
 

@@ -50,11 +50,13 @@ class Comparison:
         if any(each.error for each in readings.values()) or len({each.position for each in readings.values()}) > 1:
             return replace(self, readings=readings)
         names = {name for each in readings.values() for name in each.digests}
-        suspects = frozenset(
-            name
-            for name in (names if self.suspects is None else self.suspects)
-            if len(digests := {each.digests.get(name) for each in readings.values()}) > 1 or "" in digests
-        )
+        differing = set()
+        candidates = names if self.suspects is None else self.suspects
+        for name in candidates:
+            digests = {reading.digests.get(name) for reading in readings.values()}
+            if len(digests) > 1 or "" in digests:
+                differing.add(name)
+        suspects = frozenset(differing)
         # Choose the reading from which to count DDL statements. If the members share no snapshot, count from the
         # previous attempt, because a statement that started before this attempt may still be running. Statements from
         # before the previous attempt have finished, because every reading first waits for earlier commits.
@@ -69,12 +71,13 @@ class Comparison:
 
     def check(self, node: str, name: str) -> Check:
         """Report the objects in which a member differs from the majority. Without a majority, every member differs."""
-        expected, reading = "the same on all members", self.readings[node]
+        expected = "the same on all members"
+        reading = self.readings[node]
         if not self.finished:
             errors = (f"{other}: {each.error}" for other, each in self.readings.items() if each.error)
             why = reading.error or next(errors, "DDL statements ran during every attempt")
             unconfirmed = f"; not confirmed: {_format_list(sorted(self.suspects))}" if self.suspects else ""
-            return Check(node, name, expected, f"could not be compared ({why}){unconfirmed}", False)
+            return Check(node, name, wanted=expected, seen=f"could not be compared ({why}){unconfirmed}", ok=False)
         differences = []
         for suspect in sorted(self.suspects or ()):
             majority, count = Counter(each.digests.get(suspect) for each in self.readings.values()).most_common(1)[0]
@@ -82,16 +85,19 @@ class Comparison:
             if digest == "":
                 differences.append(f"{suspect} cannot be read")
             elif digest != majority or 2 * count <= len(self.readings):
-                differences.append(
-                    f"{suspect} {'is missing' if digest is None else 'is extra' if majority is None else 'differs'}"
-                )
+                if digest is None:
+                    differences.append(f"{suspect} is missing")
+                elif majority is None:
+                    differences.append(f"{suspect} is extra")
+                else:
+                    differences.append(f"{suspect} differs")
         return Check(
             node,
             name,
-            expected,
-            _format_list(differences) or expected,
-            not differences,
-            Code.MEMBERS_DIFFER if differences else Code.CHECK_FAILED,
+            wanted=expected,
+            seen=_format_list(differences) or expected,
+            ok=not differences,
+            code=Code.MEMBERS_DIFFER if differences else Code.CHECK_FAILED,
         )
 
 

@@ -11,7 +11,8 @@ from swarmbook.ssh.probe import Probe, line
 
 _MAX_LISTED = 10
 #: The bits for the EXECUTE and READ ONLY ADMIN privileges in the ``access`` field of mysql.global_priv.
-_EXECUTE, _READ_ONLY_ADMIN = 1 << 18, 1 << 33
+_EXECUTE = 1 << 18
+_READ_ONLY_ADMIN = 1 << 33
 #: Matches statements that write or that run other statements, but not the functions INSERT(), REPLACE() and TRUNCATE().
 _WRITE_STATEMENT_PATTERN = (
     r"\\b((INSERT|REPLACE|TRUNCATE)\\b(?! *[(])|(UPDATE|DELETE|LOAD|CALL|EXECUTE|CREATE|ALTER|DROP|RENAME|GRANT|REVOKE"
@@ -59,10 +60,12 @@ def definer_checks(found: Sequence[tuple[str, str]] | None, *, has_read_only_mem
 
     def check(problem: str, title: str) -> Check:
         if found is None:
-            return Check("cluster", title, "none", "the member did not answer", False)
+            return Check("cluster", title, wanted="none", seen="the member did not answer", ok=False)
         names = [name for each, name in found if each == problem]
-        actual = ", ".join(names[:_MAX_LISTED]) + " and more" * (len(names) > _MAX_LISTED)
-        return Check("cluster", title, "none", actual or "none", not names, Code.UNSAFE_DEFINER)
+        actual = ", ".join(names[:_MAX_LISTED])
+        if len(names) > _MAX_LISTED:
+            actual += " and more"
+        return Check("cluster", title, wanted="none", seen=actual or "none", ok=not names, code=Code.UNSAFE_DEFINER)
 
     rows = [check("missing", "objects whose definer does not exist")]
     return [*rows, check("writes", "objects that can write on a read-only member")] if has_read_only_member else rows

@@ -246,7 +246,13 @@ def parse_digests(output: Output, node: str) -> MemberDigests:
         # Take only the last line, because the client prints the failed statement before the error message.
         last = output.stderr.strip().rpartition("\n")[2]
         error = TIMED_OUT if output.exit == 124 else line(last) or "incomplete output"
-    return MemberDigests(digests, numbers.get("before"), after, numbers.get("position"), error)
+    return MemberDigests(
+        digests=digests,
+        ddl_count_before=numbers.get("before"),
+        ddl_count_after=after,
+        position=numbers.get("position"),
+        error=error,
+    )
 
 
 def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
@@ -295,8 +301,10 @@ def _count_batches(book: Book) -> int:
 
 
 def _read_snapshot(book: Book, selection: str, timeout_s: float) -> dict[str, MemberDigests]:
-    params, nodes = book.params, book.params.members()
-    barrier, seconds = f"barrier_{secrets.token_hex(8)}", round(scaled(_BARRIER_TIMEOUT_S, params.wait_timeout))
+    params = book.params
+    nodes = book.params.members()
+    barrier = f"barrier_{secrets.token_hex(8)}"
+    seconds = round(scaled(_BARRIER_TIMEOUT_S, params.wait_timeout))
 
     def wait(condition: str, limit_s: int) -> str:
         return _WAIT_UNTIL_SQL.format(condition=condition.format(barrier=barrier), seconds=limit_s)

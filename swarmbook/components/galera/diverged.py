@@ -33,12 +33,18 @@ def diverged_datadir_checks(folder: str, by_node: Mapping[str, Sequence[str] | N
         datadirs = traces and [each for each in traces if each != EVICTED_MARKER.name]
         if traces and EVICTED_MARKER.name in traces:
             actual = f"recorded in {folder}/{EVICTED_MARKER.name}"
-            rows.append(Check(node, "evictions by a schema change", "none", actual, False, Code.MEMBER_EVICTED))
+            rows.append(
+                Check(
+                    node, "evictions by a schema change", wanted="none", seen=actual, ok=False, code=Code.MEMBER_EVICTED
+                )
+            )
         actual = (
             f"{folder} cannot be read"
             if datadirs is None
             else ", ".join(f"{folder}/{each}" for each in datadirs) or "none"
         )
         code = Code.DIVERGED_DATA if datadirs else Code.CHECK_FAILED
-        rows.append(Check(node, "diverged data directories", "none", actual, actual == "none", code))
+        rows.append(
+            Check(node, "diverged data directories", wanted="none", seen=actual, ok=actual == "none", code=code)
+        )
     return rows

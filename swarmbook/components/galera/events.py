@@ -24,13 +24,16 @@ def check_events(by_node: Mapping[str, Events | None]) -> list[Check]:
 
     The result is empty if there are no events. If all schedulers are off, the check reports that and passes.
     """
-    title, expected = "scheduled events", "each enabled event runs on one member"
+    title = "scheduled events"
+    expected = "each enabled event runs on one member"
     if unresponsive := [node for node, events in by_node.items() if events is None]:
-        return [Check("cluster", title, expected, f"no answer from {', '.join(unresponsive)}", False)]
+        return [Check("cluster", title, wanted=expected, seen=f"no answer from {', '.join(unresponsive)}", ok=False)]
     rows = [(node, *event) for node, events in by_node.items() for event in events or ()]
     if not any(on for *_, on in rows):
         return (
-            [Check("cluster", title, expected, "no event runs, because event_scheduler is OFF", True)] if rows else []
+            [Check("cluster", title, wanted=expected, seen="no event runs, because event_scheduler is OFF", ok=True)]
+            if rows
+            else []
         )
     runs_on: dict[str, list[str]] = {}
     for node, name, status, on in rows:
@@ -42,4 +45,6 @@ def check_events(by_node: Mapping[str, Events | None]) -> list[Check]:
         if len(nodes) > 1 or not (nodes or name in disabled)
     ]
     code = Code.EVENTS_NOT_RUNNING if problems else Code.CHECK_FAILED
-    return [Check("cluster", title, expected, ", ".join(problems[:10]) or expected, not problems, code)]
+    return [
+        Check("cluster", title, wanted=expected, seen=", ".join(problems[:10]) or expected, ok=not problems, code=code)
+    ]

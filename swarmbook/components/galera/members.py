@@ -55,11 +55,9 @@ def monitoring_service(params: Params, part: str) -> str:
 
 def docker_ps_command(service: str, *extra_filters: str) -> Script:
     """Build a ``docker ps`` command for a service's containers, with extra filters such as ``status=exited``."""
-    filters = [
-        argument
-        for value in (f"label=com.docker.swarm.service.name={service}", *extra_filters)
-        for argument in ("--filter", value)
-    ]
+    filters = ["--filter", f"label=com.docker.swarm.service.name={service}"]
+    for value in extra_filters:
+        filters += ["--filter", value]
     return sh("docker ps --no-trunc @{filters}", filters=filters)
 
 

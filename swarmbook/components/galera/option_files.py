@@ -87,8 +87,11 @@ def _read_option_file(file: Path, params: Params) -> list[str]:
             text = read_input(file)
         except BadInput as error:
             raise _settings_error(str(file), [str(error)]) from None
-    options, errors = [], {}
-    group, applies, has_server_group = None, False, False
+    options = []
+    errors = {}
+    group = None
+    applies = False
+    has_server_group = False
     for number, raw in enumerate(text.split("\n"), 1):
         line = raw.strip()
         if not line or line[0] in "#;":

@@ -57,7 +57,8 @@ class Wsrep:
     @property
     def serves(self) -> bool:
         """Whether the member is Synced and ready in a primary component."""
-        state, component = GaleraState.read(self.state), ClusterStatus.read(self.component)
+        state = GaleraState.read(self.state)
+        component = ClusterStatus.read(self.component)
         return (state, component, self.ready) == (GaleraState.SYNCED, ClusterStatus.PRIMARY, True)
 
 
@@ -262,14 +263,14 @@ def read_wsrep(text: str) -> Wsrep | None:
     if "error" in data:
         return None
     return Wsrep(
-        line(str(data["state_comment"])),
-        line(str(data["cluster_status"])),
-        data["ready"] is True,
-        number(data["cluster_size"] or 0),
-        line(str(data["cluster_state_uuid"])),
-        ".".join(line(str(data.get("version", ""))).split(".")[:2]),
-        data.get("writer") is True,
-        min(float(data.get("paused") or 0), 1.0),
+        state=line(str(data["state_comment"])),
+        component=line(str(data["cluster_status"])),
+        ready=data["ready"] is True,
+        size=number(data["cluster_size"] or 0),
+        uuid=line(str(data["cluster_state_uuid"])),
+        series=".".join(line(str(data.get("version", ""))).split(".")[:2]),
+        writer=data.get("writer") is True,
+        paused=min(float(data.get("paused") or 0), 1.0),
     )
 
 
@@ -281,7 +282,13 @@ def _parse_script_progress(lines: Sequence[str]) -> Progress | None:
     if len(lines) < 4:
         return None
     name, read, size, seconds, *statement = lines
-    return Progress(line(name), number(read), number(size), number(seconds), line("".join(statement)))
+    return Progress(
+        name=line(name),
+        read=number(read),
+        size=number(size),
+        seconds=number(seconds),
+        statement=line("".join(statement)),
+    )
 
 
 def _describe_transfer(log: Sequence[str]) -> str:

@@ -30,7 +30,9 @@ def query(
     """Run a statement; see :meth:`swarmbook.book.book.Book.sql`."""
     nodes = {member_name(book.params, node): node for node in book.params.members()}
     if member == "all":
-        frames = book.fleet.each(lambda host: _query_member(book, host, statement, args, True), nodes.values())
+        frames = book.fleet.each(
+            lambda host: _query_member(book, host, statement, args=args, read_only=True), nodes.values()
+        )
         for name, node in nodes.items():
             frames[node].insert(0, "member", name, allow_duplicates=True)
         return pandas.concat(frames.values(), ignore_index=True)
@@ -42,7 +44,7 @@ def query(
             next="swarmbook status PARAMS",
             code=Code.NODE_UNKNOWN,
         )
-    return _query_member(book, book.fleet[node], statement, args, read_only)
+    return _query_member(book, host=book.fleet[node], statement=statement, args=args, read_only=read_only)
 
 
 def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: bool) -> pandas.DataFrame:
@@ -50,18 +52,30 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
     containers = host.ask(running_containers_probe(service), quiet=True)
     if not containers:
         raise WorldError(
-            f"the member on {host.name} is not running", where=host.name, next="swarmbook status PARAMS",
-            code=Code.MEMBER_DOWN
-        )  # fmt: skip
-    timeout_s, started, failure = book.params.wait_timeout, time.monotonic(), "interrupted"
+            f"the member on {host.name} is not running",
+            where=host.name,
+            next="swarmbook status PARAMS",
+            code=Code.MEMBER_DOWN,
+        )
+    timeout_s = book.params.wait_timeout
+    started = time.monotonic()
+    failure = "interrupted"
     connection = pymysql.connect(
-        user="root", autocommit=True, ssl_disabled=True, defer_connect=True,
-        read_timeout=timeout_s, write_timeout=timeout_s,
-    )  # fmt: skip
+        user="root",
+        autocommit=True,
+        ssl_disabled=True,
+        defer_connect=True,
+        read_timeout=timeout_s,
+        write_timeout=timeout_s,
+    )
     with (
-        translate_errors(f"the statement failed on {service}", where=host.name, next="correct the statement, or: swarmbook status PARAMS"),
+        translate_errors(
+            f"the statement failed on {service}",
+            where=host.name,
+            next="correct the statement, or: swarmbook status PARAMS",
+        ),
         host.stream("docker", "exec", "-i", containers[0], "socat", "-", f"UNIX-CONNECT:{SOCKET}") as stream,
-    ):  # fmt: skip
+    ):
         connection.connect(stream)
         with contextlib.closing(connection), connection.cursor() as cursor:
             cursor.execute("SHOW STATUS LIKE 'wsrep_ready'")
@@ -91,7 +105,9 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
                 raise
             finally:
                 command = f"mariadb --execute={shell_quoted(mask(text))}   # in the container of {service}"
-                book.transcript.record(host.name, command, int(bool(failure)), time.monotonic() - started, failure)
+                book.transcript.record(
+                    host.name, command, exit=int(bool(failure)), seconds=time.monotonic() - started, output=failure
+                )
             if cursor.description is None:
                 return pandas.DataFrame({"rows_affected": [cursor.rowcount]})
             return pandas.DataFrame(list(cursor.fetchall()), columns=[column[0] for column in cursor.description])

@@ -128,10 +128,11 @@ def source_secrets(book: Book) -> dict[str, bytes]:
     # Store the standby's certificate and key in this cluster's folder, so that planning never changes the source's
     # folder.
     folder = book.cluster.pki_folder / "source"
-    certificate, key = folder / f"{name}.pem", folder / f"{name}.key"
+    certificate = folder / f"{name}.pem"
+    key = folder / f"{name}.key"
     life, renew = (timedelta(days=days) for days in (book.params.certificate_days, book.params.certificate_renew_days))
     existing = certificate.read_bytes() if certificate.exists() and key.exists() else b""
-    if reason_to_renew(existing, ca.certificate, [name], KeyUsage.CLIENT, renew) is not None:
+    if reason_to_renew(existing, authority=ca.certificate, names=[name], use=KeyUsage.CLIENT, renew=renew) is not None:
         leaf = ca.sign(name, [name], KeyUsage.CLIENT, life)
         write_private(key, leaf.key)
         write_atomic(certificate, leaf.certificate)

@@ -63,19 +63,14 @@ def certificate_names(params: Params, node: Node, nodes: Sequence[Node]) -> list
     """
     entry_nodes = nodes if params.endpoint_writer_port or params.endpoint_reader_port else [node]
     cluster = params.mariadb_cluster_name
-    names = [
-        member_name(params, node.name),
-        cluster,
-        f"{cluster}.service.consul",
-        *(
-            name
-            for role in ROLES
-            for name in (endpoint_name(params, role), f"{endpoint_name(params, role)}.service.consul")
-        ),
-        *(name for each in entry_nodes for name in (each.name, each.private_address)),
-        *(each.public_address for each in entry_nodes if not ip_address(each.public_address).is_loopback),
-        "localhost",
-    ]
+    names = [member_name(params, node.name), cluster, f"{cluster}.service.consul"]
+    for role in ROLES:
+        endpoint = endpoint_name(params, role)
+        names += [endpoint, f"{endpoint}.service.consul"]
+    for entry in entry_nodes:
+        names += [entry.name, entry.private_address]
+    names += [entry.public_address for entry in entry_nodes if not ip_address(entry.public_address).is_loopback]
+    names.append("localhost")
     return list(dict.fromkeys(names))
 
 
@@ -107,9 +102,11 @@ def build_stack(
         configs: The names of the swarm's existing configs.
         machines: The resources of the existing nodes, for automatic sizing.
     """
-    params, cluster = book.params, book.params.mariadb_cluster_name
+    params = book.params
+    cluster = book.params.mariadb_cluster_name
     image = image_of(book, "galera")
-    replication, database = book.authority(Purpose.REPLICATION), book.authority(Purpose.DATABASE)
+    replication = book.authority(Purpose.REPLICATION)
+    database = book.authority(Purpose.DATABASE)
     shared = {
         "ca.pem": replication.bundle,
         "client_ca.pem": database.bundle,
@@ -121,7 +118,8 @@ def build_stack(
     legacy = any(re.fullmatch(f"{cluster}-settings-[0-9a-f]{{10}}", name) for name in configs)
     all_settings: dict[str, str] = {}
     contents: dict[str, bytes] = {}
-    services, externals = {}, {}
+    services = {}
+    externals = {}
     nodes = {node.name: node for node in book.nodes}
     salt = stack.salt_of(book.cluster)
     founder = params.members()[0] if founder is None else founder
@@ -155,11 +153,28 @@ def build_stack(
             contents[names[target]] = content
         services[name] = stack.with_spec_labels(
             book.cluster.name,
-            _service(params, nodes[name], image, names, settings_name, founding if name == founder else "", sizes),
+            _service(
+                params,
+                node=nodes[name],
+                image=image,
+                names=names,
+                settings=settings_name,
+                founding=founding if name == founder else "",
+                sizes=sizes,
+            ),
         )
         externals[name] = tuple(names.values())
     rotating_cas = cas_in_rotation(book, Purpose.REPLICATION, Purpose.DATABASE)
-    return GaleraStack(params, book.cluster.name, services, contents, all_settings, externals, founding, rotating_cas)
+    return GaleraStack(
+        params=params,
+        cluster=book.cluster.name,
+        services=services,
+        secrets=contents,
+        settings=all_settings,
+        externals=externals,
+        bootstrap_token=founding,
+        rotating_cas=rotating_cas,
+    )
 
 
 def _service(
@@ -247,14 +262,16 @@ def stack_document(galera_stack: GaleraStack, names: Iterable[str] | None = None
     params = galera_stack.params
     names = list(galera_stack.services if names is None else names)
     used = sorted({secret for name in names for secret in galera_stack.externals[name]})
+    configs = {}
+    for name in names:
+        for config in galera_stack.services[name]["configs"]:
+            configs[config["source"]] = {"external": True}
     stack_file: dict[str, Any] = {
         "version": "3.12",
         "services": {name: dict(galera_stack.services[name]) for name in names},
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
         "secrets": {name: {"external": True} for name in used},
-        "configs": {
-            each["source"]: {"external": True} for name in names for each in galera_stack.services[name]["configs"]
-        },
+        "configs": configs,
     }
     if not params.mariadb_data_path:
         stack_file["volumes"] = {"data": {"external": True, "name": volume_name(params)}}

@@ -114,10 +114,8 @@ def timeline(
             # The member has no samples and no earlier state changes, so assume that it was Synced from the start.
             sampled = [(started, "Synced")]
         first = later[0][0] if later else math.inf
-        lanes += [
-            (timestamp - started, name, state)
-            for timestamp, state in [*(change for change in sampled if change[0] < first), *later]
-        ]
+        sampled_before = [change for change in sampled if change[0] < first]
+        lanes += [(timestamp - started, name, state) for timestamp, state in [*sampled_before, *later]]
     lanes.sort(key=lambda lane: lane[0])
     timestamp, name, state = lanes[-1]
     return [

@@ -12,11 +12,14 @@ from swarmbook.ssh.probe import Probe, line
 
 #: The name suffixes of the new InnoDB table and of the original table during a conversion. The original table keeps its
 #: suffix afterwards.
-CONVERTED_SUFFIX, ORIGINAL_SUFFIX = "__swarmbook", "__unreplicated"
+CONVERTED_SUFFIX = "__swarmbook"
+ORIGINAL_SUFFIX = "__unreplicated"
 #: Reported as the engine of a table whose conversion has not finished.
 CONVERTING = "conversion not finished"
-#: _MAX_TABLES limits the tables that the query returns. _MAX_LISTED limits the tables that a check names.
-_MAX_TABLES, _MAX_LISTED = 200, 10
+#: Limits the tables that the query returns.
+_MAX_TABLES = 200
+#: Limits the tables that a check names.
+_MAX_LISTED = 10
 # The rows are grouped instead of joined: information_schema has no indexes, so a join would take quadratic time.
 _QUERY = f"""SELECT JSON_ARRAY(db, name, COALESCE(engine, 'broken'), type = 'BASE TABLE' AND NOT has_trigger) FROM (
   SELECT MAX(db) db, MAX(name) name, MAX(engine) engine, MAX(type) type, MAX(has_key) has_key, MAX(has_trigger) has_trigger FROM (
@@ -63,7 +66,8 @@ def unsafe_tables_probe(service: str) -> Probe[tuple[Table, ...] | None]:
 
 
 def _parse_table(database: object, table: object, engine: object, plain: object) -> Table:
-    schema, name = line(str(database)), line(str(table))
+    schema = line(str(database))
+    name = line(str(table))
     if name.endswith(CONVERTED_SUFFIX):
         return Table(schema, name.removesuffix(CONVERTED_SUFFIX), CONVERTING)
     return Table(schema, name, line(str(engine)), bool(plain))
@@ -85,7 +89,7 @@ def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str]
     expected = "none, or listed in mariadb_unreplicated"
     title = "tables that are not replicated, or lack a primary key"
     if tables is None:
-        return Check("cluster", title, expected, "no member answered", False)
+        return Check("cluster", title, wanted=expected, seen="no member answered", ok=False)
     safe = [
         t
         for t in tables
@@ -94,4 +98,11 @@ def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str]
     bad = [table for table in tables if table not in safe]
     more = " or more" if len(tables) == _MAX_TABLES else ""
     actual = (_format_list(bad, more) or "none") + (f"; accepted: {_format_list(safe, more)}" if safe else "")
-    return Check("cluster", title, expected, actual, not bad, Code.TABLES_NOT_REPLICATED if bad else Code.CHECK_FAILED)
+    return Check(
+        "cluster",
+        title,
+        wanted=expected,
+        seen=actual,
+        ok=not bad,
+        code=Code.TABLES_NOT_REPLICATED if bad else Code.CHECK_FAILED,
+    )

@@ -84,8 +84,10 @@ class TransferProgress:
     def __call__(self) -> str:
         """Describe the tasks that have advanced since the last call; empty if none has."""
         nodes = self._book.ready(self._book.params.members())
-        members, now = self._book.fleet.each(self._measure, nodes), time.monotonic()
-        size, advanced = max((member.size for member in members.values()), default=0), []
+        members = self._book.fleet.each(self._measure, nodes)
+        now = time.monotonic()
+        size = max((member.size for member in members.values()), default=0)
+        advanced = []
         for node, member in members.items():
             for task in member.tasks:
                 if task.done > self._highest.get(key := (node, task.name), 0):

@@ -61,15 +61,21 @@ class SyncWait:
         founder: str = "",
         updating: bool = False,
     ) -> None:
-        self._book, self._params, self._manager, self._before = book, params, manager, before
-        self._names, self._founder = names, founder
+        self._book = book
+        self._params = params
+        self._manager = manager
+        self._before = before
+        self._names = names
+        self._founder = founder
         self._updates = Updates() if updating else None
         self._started = time.monotonic()
-        self._next_probe, self._backoff_until = self._started + _PROBE_INTERVAL_S, self._started
+        self._next_probe = self._started + _PROBE_INTERVAL_S
+        self._backoff_until = self._started
         self._consul_ahead_since = math.inf
         self._members: dict[str, Member] = {}  # The members' states from the last probe, by node.
         self._states = dict.fromkeys(names, "starting")
-        self._engine, self._consul = book.engine(manager), api(book, manager)
+        self._engine = book.engine(manager)
+        self._consul = api(book, manager)
         self._failed_containers = _failed_containers(self._engine, params.mariadb_cluster_name)
 
     def wait(self) -> Mapping[str, Member]:
@@ -79,7 +85,8 @@ class SyncWait:
             WorldError: A member fails to bootstrap or join. The error includes the end of its log.
             WaitTimeout: No member makes progress for ``wait_timeout``.
         """
-        name, progress = self._names[0], TransferProgress(self._book)
+        name = self._names[0]
+        progress = TransferProgress(self._book)
         while True:
             try:
                 wait_for(
@@ -102,7 +109,8 @@ class SyncWait:
                 return self._members
 
     def _poll(self) -> tuple[bool, str]:
-        book, cluster = self._book, self._params.mariadb_cluster_name
+        book = self._book
+        cluster = self._params.mariadb_cluster_name
         rolling: Mapping[str, str] = {}
         if self._updates is not None:
             rolling = self._updates.unfinished(self._engine.stack_services(cluster), self._names)
@@ -176,9 +184,10 @@ def _healthy_in_consul(consul: ConsulApi, service: str, names: Iterable[str]) ->
     try:
         entries = consul.get(f"health/service/{service}")
         with understood(consul.name):
-            healthy = {
-                each["Node"]["Node"] for each in entries if all(c["Status"] == "passing" for c in each["Checks"])
-            }
+            healthy = set()
+            for entry in entries:
+                if all(check["Status"] == "passing" for check in entry["Checks"]):
+                    healthy.add(entry["Node"]["Node"])
     except WorldError:
         return True
     return healthy >= set(names)

@@ -146,7 +146,8 @@ def read_disk(facts: Facts, device: str) -> Disk:
         absent=line("; ".join(each for each in sections.get("absent", []) if each)),
     )
     # udev puts the disk's model into link names. Skip links whose names are unsafe in a command.
-    ids = [pair for pair in (each.split() for each in sections["ids"]) if len(pair) == 2 and _is_device(pair[0])]
+    id_fields = [row.split() for row in sections["ids"]]
+    ids = [pair for pair in id_fields if len(pair) == 2 and _is_device(pair[0])]
     parsed = {
         disk["name"]: _parse_disk(
             output, disk, replace(common, device=device or _stable_path(device_path(disk["name"]), ids))

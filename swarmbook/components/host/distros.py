@@ -83,8 +83,13 @@ FAMILIES: Mapping[str, Family] = {
     "debian": Family(
         "debian",
         {
-            "certificates": "ca-certificates", "partitions": "fdisk", "lvm": "lvm2", "thin": "thin-provisioning-tools",
-            "btrfs": "btrfs-progs", "xfs": "xfsprogs", "wall": "nftables",
+            "certificates": "ca-certificates",
+            "partitions": "fdisk",
+            "lvm": "lvm2",
+            "thin": "thin-provisioning-tools",
+            "btrfs": "btrfs-progs",
+            "xfs": "xfsprogs",
+            "wall": "nftables",
         },
         installed="dpkg-query -W -f '${Package} ${db:Status-Status}\\n' -- @{packages} 2>/dev/null | sed -n 's/ installed$//p'",
         versions="dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\\n' -- @{packages} 2>/dev/null | sed -n 's/^installed //p'",
@@ -96,15 +101,22 @@ FAMILIES: Mapping[str, Family] = {
             "DEBIAN_FRONTEND=noninteractive apt-get upgrade -y -q --with-new-pkgs "
             "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold"
         ),
-        engine_upgrade=sh("apt-get -s upgrade --with-new-pkgs | awk '/^Inst docker(.io|-ce) / { print substr($4, 2) }'"),
+        engine_upgrade=sh(
+            "apt-get -s upgrade --with-new-pkgs | awk '/^Inst docker(.io|-ce) / { print substr($4, 2) }'"
+        ),
         install=sh('DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends -- "$@"'),
         package_lists="/var/lib/apt/lists",
     ),
     "rhel": Family(
         "rhel",
         {
-            "certificates": "ca-certificates", "partitions": "util-linux", "lvm": "lvm2",
-            "thin": "device-mapper-persistent-data", "btrfs": "btrfs-progs", "xfs": "xfsprogs", "wall": "nftables",
+            "certificates": "ca-certificates",
+            "partitions": "util-linux",
+            "lvm": "lvm2",
+            "thin": "device-mapper-persistent-data",
+            "btrfs": "btrfs-progs",
+            "xfs": "xfsprogs",
+            "wall": "nftables",
         },
         installed="rpm -q --qf '%{NAME}\\n' -- @{packages} | grep -v ' '",
         versions="rpm -q --qf '%{NAME} %{VERSION}-%{RELEASE}\\n' -- @{packages} | grep -v 'not installed'",
@@ -115,7 +127,7 @@ FAMILIES: Mapping[str, Family] = {
         install=sh('dnf -q -y install --setopt=install_weak_deps=False -- "$@"'),
         package_lists="/var/cache/dnf",
     ),
-}  # fmt: skip
+}
 
 #: The oldest supported version of each distribution.
 _OLDEST_VERSIONS: Mapping[str, tuple[int, ...]] = {
@@ -149,7 +161,8 @@ def family_of(host: str, system: Mapping[str, str]) -> Family:
     Raises:
         WorldError: The distribution is unsupported or too old.
     """
-    id, version = system.get("ID", ""), system.get("VERSION_ID", "")
+    id = system.get("ID", "")
+    version = system.get("VERSION_ID", "")
     family_name = next(
         (_FAMILY_BY_ID[word] for word in [id, *system.get("ID_LIKE", "").split()] if word in _FAMILY_BY_ID), ""
     )
@@ -267,7 +280,12 @@ _CODENAME = re.compile(r"[a-z][a-z0-9.-]{0,40}")
 
 def _add_apt_repository(host: str, system: Mapping[str, str]) -> list[Script]:
     id = system.get("ID", "")
-    base = id if id in ("debian", "ubuntu") else "ubuntu" if "UBUNTU_CODENAME" in system else "debian"
+    if id in ("debian", "ubuntu"):
+        base = id
+    elif "UBUNTU_CODENAME" in system:
+        base = "ubuntu"
+    else:
+        base = "debian"
     name = system.get("UBUNTU_CODENAME") or system.get("DEBIAN_CODENAME") or system.get("VERSION_CODENAME", "")
     if not _CODENAME.fullmatch(name):
         raise WorldError(

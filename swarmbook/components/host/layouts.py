@@ -76,21 +76,33 @@ LAYOUTS: Mapping[str, Layout] = {
     layout.name: layout
     for layout in (
         Layout(
-            "lvm-btrfs",
-            (*_LVM_LAYERS, DATA_VOLUME, BTRFS),
-            frozenset({"dm", "btrfs"}),
-            ("partitions", "lvm", "btrfs"),
-            "noatime",
+            name="lvm-btrfs",
+            layers=(*_LVM_LAYERS, DATA_VOLUME, BTRFS),
+            kernel_features=frozenset({"dm", "btrfs"}),
+            tools=("partitions", "lvm", "btrfs"),
+            options="noatime",
         ),
         Layout(
-            "lvm-xfs",
-            (*_LVM_LAYERS, DATA_VOLUME, XFS),
-            frozenset({"dm", "xfs"}),
-            ("partitions", "lvm", "xfs"),
-            "noatime,prjquota",
+            name="lvm-xfs",
+            layers=(*_LVM_LAYERS, DATA_VOLUME, XFS),
+            kernel_features=frozenset({"dm", "xfs"}),
+            tools=("partitions", "lvm", "xfs"),
+            options="noatime,prjquota",
         ),
-        Layout("btrfs", (PARTITION_TABLE, BTRFS), frozenset({"btrfs"}), ("partitions", "btrfs"), "noatime"),
-        Layout("lvm-thin", (*_LVM_LAYERS, THIN_POOL), frozenset({"dm", "thin"}), ("partitions", "lvm", "thin"), ""),
+        Layout(
+            name="btrfs",
+            layers=(PARTITION_TABLE, BTRFS),
+            kernel_features=frozenset({"btrfs"}),
+            tools=("partitions", "btrfs"),
+            options="noatime",
+        ),
+        Layout(
+            name="lvm-thin",
+            layers=(*_LVM_LAYERS, THIN_POOL),
+            kernel_features=frozenset({"dm", "thin"}),
+            tools=("partitions", "lvm", "thin"),
+            options="",
+        ),
     )
 }
 AUTO_LAYOUTS = ("lvm-btrfs", "lvm-xfs", "btrfs")

@@ -131,13 +131,13 @@ def _parse_added_packages(facts: Facts) -> AddedPackages:
         uses[word(kind)] = (*uses.get(word(kind), ()), device(disk))
     changed = (each.partition(" ")[::2] for each in facts.get("changed", ()) if each)
     return AddedPackages(
-        family,
-        {_parse_package_name(name): action for action, name in entries if action != "file"},
-        tuple(files),
-        {_parse_package_name(package): line(path) for package, path in changed},
-        tuple(_parse_package_name(package) for package in facts.get("claimed", ()) if package),
-        uses,
-        device(undone) if (undone := "".join(facts.get("undone", ()))) else "",
+        family=family,
+        packages={_parse_package_name(name): action for action, name in entries if action != "file"},
+        files=tuple(files),
+        changed={_parse_package_name(package): line(path) for package, path in changed},
+        manually_installed=tuple(_parse_package_name(package) for package in facts.get("claimed", ()) if package),
+        disks_by_type=uses,
+        removed_disk=device(undone) if (undone := "".join(facts.get("undone", ()))) else "",
     )
 
 
@@ -264,10 +264,12 @@ _FIND_DEPENDENT = {
 
 #: The file systems and volume types that need each package.
 _DISK_TYPES_BY_PACKAGE = {
-    "lvm2": ("LVM2_member",), "thin-provisioning-tools": ("LVM2_member",),
-    "device-mapper-persistent-data": ("LVM2_member",), "btrfs-progs": ("btrfs",),
+    "lvm2": ("LVM2_member",),
+    "thin-provisioning-tools": ("LVM2_member",),
+    "device-mapper-persistent-data": ("LVM2_member",),
+    "btrfs-progs": ("btrfs",),
     "xfsprogs": ("xfs",),
-}  # fmt: skip
+}
 
 
 def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> dict[str, str]:
@@ -279,12 +281,9 @@ def packages_to_keep(added: AddedPackages, engine: Iterable[str], why: str) -> d
     """
     reasons = {}
     for package in added.packages:
-        disks = [
-            each
-            for kind in _DISK_TYPES_BY_PACKAGE.get(package, ())
-            for each in added.disks_by_type.get(kind, ())
-            if each != added.removed_disk
-        ]
+        disks = []
+        for kind in _DISK_TYPES_BY_PACKAGE.get(package, ()):
+            disks += [disk for disk in added.disks_by_type.get(kind, ()) if disk != added.removed_disk]
         if why and package in engine:
             reasons[package] = why
         elif disks:
@@ -313,7 +312,8 @@ def removal_script(family: str, packages: Iterable[str], keep: Iterable[str], fi
         keep: The packages whose configuration files are kept.
         files: Additional files to delete.
     """
-    to_remove, kept = list(packages), set(keep)
+    to_remove = list(packages)
+    kept = set(keep)
     script = []
     if to_remove:
         script.append(

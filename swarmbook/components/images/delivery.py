@@ -66,7 +66,8 @@ def missing_images(engines: Mapping[str, Engine], required: Mapping[str, Iterabl
 
 def nodes_without_image(engines: Mapping[str, Engine], tag: str) -> list[str]:
     """List the names of the nodes whose engine does not have an image."""
-    return [name for name, lacking in missing_images(engines, {name: [tag] for name in engines}).items() if lacking]
+    missing = missing_images(engines, {name: [tag] for name in engines})
+    return [name for name, lacking in missing.items() if lacking]
 
 
 def image_materials(engines: Mapping[str, Engine], tags: Mapping[str, Iterable[str]]) -> list[Material]:
@@ -81,7 +82,8 @@ def image_materials(engines: Mapping[str, Engine], tags: Mapping[str, Iterable[s
             )
         return rows
 
-    return [material for rows in fan_out(materials_on, {node: node for node in tags}).values() for material in rows]
+    by_node = fan_out(materials_on, {node: node for node in tags})
+    return [material for rows in by_node.values() for material in rows]
 
 
 def image_sboms(engine: Engine, tags: Iterable[str]) -> dict[str, str]:
@@ -113,7 +115,8 @@ def build_and_test(book: Book, architecture: str) -> None:
 
 def check_lab_images(book: Book) -> None:
     """Test the Consul image that the lab provider has built, and may have preloaded into the machines."""
-    engine, tag = ensure_engine(), image_of(book, "consul")
+    engine = ensure_engine()
+    tag = image_of(book, "consul")
     if has_verified_image(engine, tag):
         ensure_tested(engine, tag, book.params.wait_timeout)
 
@@ -182,9 +185,10 @@ def ensure_images(book: Book, required: Mapping[str, Iterable[str]]) -> None:
             raise _worker_only_image_error(tag, source.name, recipients)
     for source in dict.fromkeys(engine for _, engine in sources.values()):
         available = {tag for tag, engine in sources.values() if engine is source}
-        remaining = {
-            node: archive for node in lacking if (archive := tuple(tag for tag in lacking[node] if tag in available))
-        }
+        remaining = {}
+        for node in lacking:
+            if archive := tuple(tag for tag in lacking[node] if tag in available):
+                remaining[node] = archive
         # For machines on this computer, CPU is the bottleneck rather than bandwidth, so do not compress or relay.
         all_local = all(book.node(node).here for node in remaining)
         if not all_local and len(engines) > 1:
@@ -238,15 +242,16 @@ def _relay_through_manager(
     manager = require_swarm(book)
     needed = dict.fromkeys(tag for archive in lacking.values() for tag in archive)
     if manager in lacking:
-        _send(book, source, lacking[manager], [manager], engines, packed=True)
+        _send(book, source, archive=lacking[manager], nodes=[manager], engines=engines, packed=True)
     # The manager receives only the images that it needs itself, so it cannot relay any other image.
     absent = set(missing_images(engines, {manager: needed})[manager])
     recipients = _group_by_archive({node: archive for node, archive in lacking.items() if node != manager})
-    return {
-        node: archive
-        for archive, nodes in recipients.items()
-        for node in (relay(book, archive, manager, nodes) if absent.isdisjoint(archive) else nodes)
-    }
+    remaining = {}
+    for archive, nodes in recipients.items():
+        unserved = relay(book, archive, manager, nodes) if absent.isdisjoint(archive) else nodes
+        for node in unserved:
+            remaining[node] = archive
+    return remaining
 
 
 def _send(

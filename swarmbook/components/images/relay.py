@@ -52,7 +52,7 @@ def relay(book: Book, images: Sequence[str], source: str, targets: Sequence[str]
         keys = book.fleet.each(_generate_key, [source, *targets])
         for start in range(0, len(targets), _CONCURRENCY):
             group = targets[start : start + _CONCURRENCY]
-            delivered = _serve(book, images, source, group, keys)
+            delivered = _serve(book, images, source, targets=group, keys=keys)
             if not delivered:
                 break
             received += delivered

@@ -59,10 +59,15 @@ def alertmanager_yml(book: Book) -> str:
         # On port 465, Alertmanager always uses TLS, and require_tls would demand STARTTLS inside it.
         starttls = params.alert_smtp_tls and not server.endswith(":465")
         email = {
-            "to": ", ".join(params.alert_email), "from": params.alert_email[0], "smarthost": server,
-            "require_tls": starttls, "send_resolved": True, "headers": {"Subject": _SUBJECT},
-            "text": _BODY, "html": "",
-        }  # fmt: skip
+            "to": ", ".join(params.alert_email),
+            "from": params.alert_email[0],
+            "smarthost": server,
+            "require_tls": starttls,
+            "send_resolved": True,
+            "headers": {"Subject": _SUBJECT},
+            "text": _BODY,
+            "html": "",
+        }
         if user:
             password = book.cluster.secret("alert_smtp_password", params.alert_smtp_password)
             email |= {"auth_username": user, "auth_password": password.reveal()}
@@ -84,15 +89,22 @@ def alertmanager_yml(book: Book) -> str:
         for name in configs
     ]
     heartbeat = {
-        "matchers": ["severity=heartbeat"], "receiver": "heartbeat", "group_wait": "0s", "group_interval": "10s",
+        "matchers": ["severity=heartbeat"],
+        "receiver": "heartbeat",
+        "group_wait": "0s",
+        "group_interval": "10s",
         "repeat_interval": "50s",
-    }  # fmt: skip
+    }
     settings = {
         "route": {
             # An alert that joins an existing group waits for group_interval, and is never sent if it ends before that.
             # A group exists for 15 minutes after its last alert, because Prometheus repeats resolved alerts.
-            "receiver": "team", "group_by": ["alertname"], "group_wait": "5s", "group_interval": "5s",
-            "repeat_interval": "4h", "routes": [*tests, heartbeat, {"matchers": ["severity=silence"], "receiver": "nobody"}],
+            "receiver": "team",
+            "group_by": ["alertname"],
+            "group_wait": "5s",
+            "group_interval": "5s",
+            "repeat_interval": "4h",
+            "routes": [*tests, heartbeat, {"matchers": ["severity=silence"], "receiver": "nobody"}],
         },
         "inhibit_rules": [
             {"source_matchers": ["severity=silence", f"scope={scope}"], "target_matchers": matchers}
@@ -104,7 +116,7 @@ def alertmanager_yml(book: Book) -> str:
             {"name": "heartbeat", **configs.get("heartbeat", {})},
             *({"name": f"test-{name}", **_without_resolved(config)} for name, config in configs.items()),
         ],
-    }  # fmt: skip
+    }
     return yaml.safe_dump(settings, sort_keys=False)
 
 
@@ -152,7 +164,8 @@ def send_test_alert(book: Book) -> list[Check]:
     Raises:
         UsageError: No receiver is configured, or the running Alertmanager lacks one.
     """
-    params, service = book.params, monitoring_service(book.params, "prometheus")
+    params = book.params
+    service = monitoring_service(book.params, "prometheus")
     names = receivers(params)
     host = book.fleet[locate_prometheus(book)[0]]
     before, _ = host.ask(deliveries_probe(service), quiet=True)
@@ -162,9 +175,13 @@ def send_test_alert(book: Book) -> list[Check]:
             next="set alert_email, alert_webhook or alert_heartbeat; then: swarmbook run PARAMS --only 24",
         )
     alert = [
-        f"alertname={_TEST_ALERT}", f"cluster={params.cluster}", "severity=ticket", f"test=t{secrets.token_hex(4)}",
-        '--annotation=what="This is a test alert."', '--annotation=next="No action is required."',
-    ]  # fmt: skip
+        f"alertname={_TEST_ALERT}",
+        f"cluster={params.cluster}",
+        "severity=ticket",
+        f"test=t{secrets.token_hex(4)}",
+        '--annotation=what="This is a test alert."',
+        '--annotation=next="No action is required."',
+    ]
     add = sh(
         'docker exec "$(@!{running} -q | head -n 1)" amtool --alertmanager.url=http://127.0.0.1:9093 alert add @{alert}',
         running=docker_ps_command(service),
@@ -189,9 +206,9 @@ def send_test_alert(book: Book) -> list[Check]:
         Check(
             host.name,
             f"{name} receiver",
-            "delivered",
-            results.get(name, "no response"),
-            results.get(name) == "delivered",
+            wanted="delivered",
+            seen=results.get(name, "no response"),
+            ok=results.get(name) == "delivered",
         )
         for name in names
     ]

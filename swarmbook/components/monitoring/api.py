@@ -143,15 +143,16 @@ class Prometheus:
 
 
 def _alert(each: Any) -> Alert:
-    labels, annotations = each["labels"], each["annotations"]
+    labels = each["labels"]
+    annotations = each["annotations"]
     return Alert(
-        line(str(labels["alertname"])),
-        line(str(each["state"])),
-        line(str(labels.get("severity", ""))),
-        line(str(labels.get("node", ""))),
-        line(str(annotations.get("what", ""))),
-        line(str(annotations.get("next", ""))),
-        line(str(each["activeAt"])),
+        name=line(str(labels["alertname"])),
+        state=line(str(each["state"])),
+        severity=line(str(labels.get("severity", ""))),
+        node=line(str(labels.get("node", ""))),
+        what=line(str(annotations.get("what", ""))),
+        next=line(str(annotations.get("next", ""))),
+        since=line(str(each["activeAt"])),
     )
 
 

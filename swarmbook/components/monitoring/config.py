@@ -35,15 +35,26 @@ def node_exporter_service_name(params: Params) -> str:
 def required_metrics(params: Params) -> dict[str, int]:
     """Return the metrics without which an alert could not fire, each with the number of nodes that must report it."""
     of_nodes = (
-        "node_filesystem_avail_bytes", "node_filesystem_size_bytes", "node_time_seconds", "swarmbook_consul_leader",
-        'swarmbook_certificate_end_seconds{purpose="engine"}', 'swarmbook_certificate_end_seconds{purpose="consul"}',
-    )  # fmt: skip
+        "node_filesystem_avail_bytes",
+        "node_filesystem_size_bytes",
+        "node_time_seconds",
+        "swarmbook_consul_leader",
+        'swarmbook_certificate_end_seconds{purpose="engine"}',
+        'swarmbook_certificate_end_seconds{purpose="consul"}',
+    )
     of_members = (
-        "mysql_up", "mysql_global_status_wsrep_flow_control_paused_ns", "mysql_global_variables_read_only",
-        "swarmbook_member_primary", "swarmbook_member_synced", "swarmbook_member_writer", "swarmbook_member_term",
-        "swarmbook_member_diverged_datadirs", "swarmbook_member_connections_exhausted", "swarmbook_member_evicted",
+        "mysql_up",
+        "mysql_global_status_wsrep_flow_control_paused_ns",
+        "mysql_global_variables_read_only",
+        "swarmbook_member_primary",
+        "swarmbook_member_synced",
+        "swarmbook_member_writer",
+        "swarmbook_member_term",
+        "swarmbook_member_diverged_datadirs",
+        "swarmbook_member_connections_exhausted",
+        "swarmbook_member_evicted",
         'swarmbook_certificate_end_seconds{job="member"}',
-    )  # fmt: skip
+    )
     required = dict.fromkeys(of_nodes, len(params.nodes)) | dict.fromkeys(of_members, len(params.members()))
     if params.with_backups:
         database = f'{{database="{params.mariadb_cluster_name}"}}'

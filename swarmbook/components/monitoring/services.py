@@ -100,7 +100,7 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
     managers = params.managers()
     return DesiredMonitoring(
         params,
-        stack_document(params, book.cluster.name, tags, secrets, configs),
+        stack_document(params, cluster=book.cluster.name, tags=tags, secrets=secrets, configs=configs),
         {configs[part]: text for part, text in texts.items()},
         {secrets[part]: text for part, text in contents.items()},
         identities={

@@ -62,14 +62,15 @@ def port_checks(book: Book) -> list[Check]:
     seconds = int(scaled(_TIMEOUT_S, book.params.wait_timeout))
 
     def check(host: Host) -> Check:
-        tests = {
-            (name, port): sh(_CONNECT_COMMAND, seconds=seconds, address=addresses[name], port=port)
-            for name, ports in listening.items()
-            for port in ports
-            if name != host.name
-        }
+        tests = {}
+        for name, ports in listening.items():
+            for port in ports:
+                if name != host.name:
+                    tests[(name, port)] = sh(_CONNECT_COMMAND, seconds=seconds, address=addresses[name], port=port)
         blocked = ", ".join(f"{port}/tcp of {name}" for name, port in host.ask(_failures_probe(tests), quiet=True))
-        return Check(host.name, "blocked ports", "none", blocked or "none", not blocked, Code.PORTS_CLOSED)
+        return Check(
+            host.name, "blocked ports", wanted="none", seen=blocked or "none", ok=not blocked, code=Code.PORTS_CLOSED
+        )
 
     return list(book.fleet.each(check).values()) if len(listening) > 1 else []
 
@@ -101,19 +102,28 @@ def overlay_checks(book: Book, containers: Mapping[str, Script]) -> list[Check]:
     found = {name: each for name, each in book.fleet.each(locate, containers).items() if each}
 
     def check(host: Host) -> Check:
-        own, title = found[host.name], "packets on the overlay network"
-        tests = {
-            (name, size): sh(_PING_COMMAND, pid=own.pid, seconds=seconds, size=size, address=other.address)
-            for name, other in found.items()
-            for size in (0, own.mtu - _HEADER_BYTES)
-            if name != host.name
-        }
+        own = found[host.name]
+        title = "packets on the overlay network"
+        tests = {}
+        for name, other in found.items():
+            for size in (0, own.mtu - _HEADER_BYTES):
+                if name != host.name:
+                    tests[(name, size)] = sh(
+                        _PING_COMMAND, pid=own.pid, seconds=seconds, size=size, address=other.address
+                    )
         lost = host.ask(_failures_probe(tests), quiet=True)
         if blocked := ", ".join(name for name, size in lost if not size):
             actual = f"none reach {blocked}; check that 4789/udp, 7946/udp and, with encryption, ESP are not blocked"
-            return Check(host.name, title, "delivered", actual, False, Code.PORTS_CLOSED)
+            return Check(host.name, title, wanted="delivered", seen=actual, ok=False, code=Code.PORTS_CLOSED)
         too_large = ", ".join(f"{name} (MTU {found[name].link_mtu})" for name, _ in lost)
         actual = f"{own.mtu} bytes are lost between this node (MTU {own.link_mtu}) and {too_large}"
-        return Check(host.name, title, "delivered", actual if lost else "delivered", not lost, Code.PACKETS_TOO_LARGE)
+        return Check(
+            host.name,
+            title,
+            wanted="delivered",
+            seen=actual if lost else "delivered",
+            ok=not lost,
+            code=Code.PACKETS_TOO_LARGE,
+        )
 
     return list(book.fleet.each(check, found).values()) if len(found) > 1 else []

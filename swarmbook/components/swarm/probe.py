@@ -64,18 +64,19 @@ def _parse_local(facts: Facts) -> LocalSwarmState:
             SwarmState.NONE, error=line(text), responds=False, engine_state=_describe_unit(facts["unit"])
         )
     swarm: dict[str, Any] = json.loads(text)
-    node, known = str(swarm.get("NodeID") or ""), swarm.get("Cluster") or {}
+    node = str(swarm.get("NodeID") or "")
+    known = swarm.get("Cluster") or {}
     cluster = str(known.get("ID") or "")
     spec = known.get("Spec") or {}
     return LocalSwarmState(
-        SwarmState.read(str(swarm["LocalNodeState"] or "inactive")),
-        node_id(node) if node else "",
-        swarm.get("ControlAvailable") is True,
-        node_id(cluster) if cluster else "",
-        (spec.get("EncryptionConfig") or {}).get("AutoLockManagers") is True,
-        int((spec.get("Dispatcher") or {}).get("HeartbeatPeriod") or 0) / 1e9,
-        line(str(swarm.get("Error") or "")),
-        tuple(network(route) for route in facts["routes"] if "/" in route),
+        state=SwarmState.read(str(swarm["LocalNodeState"] or "inactive")),
+        id=node_id(node) if node else "",
+        manager=swarm.get("ControlAvailable") is True,
+        swarm=node_id(cluster) if cluster else "",
+        autolock=(spec.get("EncryptionConfig") or {}).get("AutoLockManagers") is True,
+        heartbeat_s=int((spec.get("Dispatcher") or {}).get("HeartbeatPeriod") or 0) / 1e9,
+        error=line(str(swarm.get("Error") or "")),
+        routes=tuple(network(route) for route in facts["routes"] if "/" in route),
         foreign="foreign" in facts.get("ownership", ()),
         unrecorded="unrecorded" in facts.get("ownership", ()),
         certificate_days=int((spec.get("CAConfig") or {}).get("NodeCertExpiry") or 0) / 86400e9,

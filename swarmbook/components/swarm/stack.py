@@ -153,7 +153,8 @@ def create_secrets(
     book: Book, manager: str, changes: Iterable[Change], contents: Mapping[str, str | bytes], labels: Mapping[str, str]
 ) -> None:
     """Apply the changes of :func:`plan_secrets`. Each secret gets the cluster's label and ``labels``."""
-    engine, planned = book.engine(manager), {change.name for change in changes}
+    engine = book.engine(manager)
+    planned = {change.name for change in changes}
     existing = engine.secrets()
     for name, content in contents.items():
         if name in existing or secret_base(name) not in planned:
@@ -175,7 +176,8 @@ def create_configs(
 ) -> None:
     """Apply the changes of :func:`plan_configs`. Each config gets the cluster's label and ``labels``."""
     for change in changes:
-        name, started = change.name, time.monotonic()
+        name = change.name
+        started = time.monotonic()
         book.engine(manager).create_config(name, contents[name].encode(), {CLUSTER_LABEL: book.cluster.name, **labels})
         command = f"docker config create {name} - <<'END'\n{contents[name]}END"
         book.transcript.record(manager, command, 0, time.monotonic() - started)

@@ -128,7 +128,14 @@ def read_swarm(book: Book, local: Mapping[str, LocalSwarmState]) -> Swarm:
         )
     view = local[manager]
     key = view.autolock and is_unlock_key_saved(book, manager)
-    return Swarm(local, nodes, view.swarm, view.autolock, view.heartbeat_s, key)
+    return Swarm(
+        local=local,
+        nodes=nodes,
+        id=view.swarm,
+        autolock=view.autolock,
+        heartbeat_s=view.heartbeat_s,
+        unlock_key_saved=key,
+    )
 
 
 def _state_after_election(book: Book, manager: str) -> LocalSwarmState:

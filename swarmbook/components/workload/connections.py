@@ -42,12 +42,19 @@ class DirectConnector:
     """Connects to a published port of a node. ``context`` verifies the certificate against that address."""
 
     def __init__(self, name: str, endpoint: Endpoint, login: Login, context: FixedHostnameContext) -> None:
-        self.name, self._endpoint, self._login, self._context = name, endpoint, login, context
+        self.name = name
+        self._endpoint = endpoint
+        self._login = login
+        self._context = context
 
     def open(self) -> Session:
         """Open a session."""
         return log_in(
-            f"{self.name} ({self._endpoint})", self._endpoint.host, self._endpoint.port, self._login, self._context
+            f"{self.name} ({self._endpoint})",
+            self._endpoint.host,
+            self._endpoint.port,
+            login=self._login,
+            context=self._context,
         )
 
 
@@ -59,7 +66,10 @@ class SshConnector:
 
     def __init__(self, host: Host, service: str, login: Login, context: FixedHostnameContext) -> None:
         self.name = host.name
-        self._host, self._service, self._login, self._context = host, service, login, context
+        self._host = host
+        self._service = service
+        self._login = login
+        self._context = context
         self._lock = threading.Lock()
         self._tunnel = contextlib.ExitStack()
         self._port = 0
@@ -67,7 +77,13 @@ class SshConnector:
     def open(self) -> Session:
         """Open a session through the tunnel. After a failure, the next call looks up the container again."""
         try:
-            return log_in(f"{self.name} through SSH", "127.0.0.1", self._local_port(), self._login, self._context)
+            return log_in(
+                f"{self.name} through SSH",
+                host="127.0.0.1",
+                port=self._local_port(),
+                login=self._login,
+                context=self._context,
+            )
         except DatabaseError:
             with self._lock:
                 self._close_tunnel()
@@ -111,7 +127,8 @@ class SshConnector:
 
 def role_connectors(book: Book, role: str) -> list[DirectConnector | SshConnector]:
     """Return one connector per node for a role. They use the published port if there is one, or else SSH."""
-    login, context = login_of(book), _tls_context_factory(book)
+    login = login_of(book)
+    context = _tls_context_factory(book)
     endpoints = published_endpoints(book, role)
     if endpoints:
         return [DirectConnector(node, endpoint, login, context(endpoint.host)) for node, endpoint in endpoints.items()]
@@ -122,7 +139,9 @@ def role_connectors(book: Book, role: str) -> list[DirectConnector | SshConnecto
 
 def member_connectors(book: Book) -> Mapping[str, SshConnector]:
     """Return a connector to each member that bypasses the endpoint, by node."""
-    login, context, params = login_of(book), _tls_context_factory(book), book.params
+    login = login_of(book)
+    context = _tls_context_factory(book)
+    params = book.params
     return {
         node: SshConnector(book.fleet[node], service_name(params, node), login, context(member_name(params, node)))
         for node in book.ready(params.members())

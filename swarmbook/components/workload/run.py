@@ -122,7 +122,9 @@ def draw_workload(counters: Counters, last_s: float = 0.0, title: str = "Commits
         for number, (at, member) in enumerate(changes)
         if at >= begin or number == len(changes) - 1
     ]
-    return draw_load(points, width, commit_gaps(counters.commits, counters.seconds), shown, title)
+    return draw_load(
+        points, wide=width, gaps=commit_gaps(counters.commits, counters.seconds), writers=shown, title=title
+    )
 
 
 def figures_table(measured: Figures) -> Table:
@@ -149,12 +151,13 @@ def figures_table(measured: Figures) -> Table:
 
 def verify_journals(book: Book, folder: Path) -> CheckTable:
     """Compare a completed run's journals with every member, or raise WorldError if a journal is corrupt."""
-    all_journals, measured = read_journals(folder), load_figures(folder)
+    all_journals = read_journals(folder)
+    measured = load_figures(folder)
     acknowledged = sum(len(journal.acknowledged) for journal in all_journals)
     connectors = member_connectors(book)
     verdicts = book.fleet.each(lambda host: _verify_member(connectors[host.name], all_journals), connectors)
     rows = [
-        Check("application", "commits acknowledged", "some", str(acknowledged), acknowledged > 0),
+        Check("application", "commits acknowledged", wanted="some", seen=str(acknowledged), ok=acknowledged > 0),
         equal(
             "application",
             "accounts together, in each read",
@@ -191,18 +194,26 @@ def _member_checks(member: str, acknowledged: int, verdict: Verdict | str) -> li
     ]
     return [
         equal(
-            member, "commits acknowledged, and there", expected, "; ".join(problems) or f"{verdict.acknowledged}, each once"
+            member,
+            "commits acknowledged, and there",
+            expected,
+            "; ".join(problems) or f"{verdict.acknowledged}, each once",
         ),
         Check(
-            member, "commits of unknown outcome", "there or not",
-            f"{unknown}: {verdict.unknown_present} present, {verdict.unknown_absent} absent", True
+            member,
+            "commits of unknown outcome",
+            wanted="there or not",
+            seen=f"{unknown}: {verdict.unknown_present} present, {verdict.unknown_absent} absent",
+            ok=True,
         ),
         equal(member, "accounts together", TOTAL_BALANCE, verdict.total),
         equal(
-            member, "accounts that hold what the transfers make of them", "all",
+            member,
+            "accounts that hold what the transfers make of them",
+            "all",
             "all but " + ", ".join(map(str, verdict.wrong_balances[:10])) if verdict.wrong_balances else "all",
         ),
-    ]  # fmt: skip
+    ]
 
 
 def _describe_transfers(problem: str, keys: Sequence[tuple[int, int]]) -> list[str]:
