@@ -155,7 +155,8 @@ class Ec2Api:
 
     def security_groups(self, filters: Mapping[str, Sequence[str]], *, optional: bool) -> list[SecurityGroup]:
         """List security groups. With ``optional``, return an empty list if the credentials do not allow the call."""
-        action, path = "DescribeSecurityGroups", "securityGroupInfo/item"
+        action = "DescribeSecurityGroups"
+        path = "securityGroupInfo/item"
         found = self._items("the security groups", action, _filter_params(filters), path, optional=optional)
         with self._parsing():
             return [
@@ -172,10 +173,17 @@ class Ec2Api:
         params = {"InstanceType.1": type}
         field = self._describe_one(f"the type {type}", "DescribeInstanceTypes", params, "instanceTypeSet/item")
         with self._parsing():
-            cpus, memory = number(field("vCpuInfo/defaultVCpus")), number(field("memoryInfo/sizeInMiB"))
+            cpus = number(field("vCpuInfo/defaultVCpus"))
+            memory = number(field("memoryInfo/sizeInMiB"))
             nvme = field("ebsInfo/nvmeSupport") == "required"
             architectures = line(field("processorInfo/supportedArchitectures/item")).split()
-            return InstanceType(name(field("instanceType")), cpus, memory, nvme, tuple(architectures))
+            return InstanceType(
+                name=name(field("instanceType")),
+                cpus=cpus,
+                memory_mb=memory,
+                nvme=nvme,
+                architectures=tuple(architectures),
+            )
 
     def subnets(self, ids: Sequence[str], *, optional: bool = False) -> list[Subnet]:
         """Look up subnets by ID; without IDs, list the default subnets of the region.
@@ -206,7 +214,8 @@ class Ec2Api:
         The result is empty if the credentials or the service do not allow the call.
         """
         params = {"LocationType": "availability-zone", **_filter_params({"instance-type": [type]})}
-        action, path = "DescribeInstanceTypeOfferings", "instanceTypeOfferingSet/item"
+        action = "DescribeInstanceTypeOfferings"
+        path = "instanceTypeOfferingSet/item"
         return {
             _field_text(each, "location")
             for each in self._items(f"the zones of {type}", action, params, path, optional=True)
@@ -366,7 +375,8 @@ class Ec2Api:
             except Exception as error:
                 if not is_external(error) and not isinstance(error, (ValueError, KeyError, TypeError, AttributeError)):
                     raise
-                unanswered, limited = _outcome_unknown(error), _is_rate_limited(error)
+                unanswered = _outcome_unknown(error)
+                limited = _is_rate_limited(error)
                 if is_order and (unanswered or not _is_api_error(error)):
                     raise self._uncertain_error(what, error) from None
                 if pause is None or not (unanswered or limited):
@@ -384,7 +394,8 @@ class Ec2Api:
         )
 
     def _provider_error(self, what: str, error: Exception, *, unanswered: bool, limited: bool) -> ProviderError:
-        code, detail = _error_code(error), _error_text(error)
+        code = _error_code(error)
+        detail = _error_text(error)
         if code.startswith(_CREDENTIAL_ERRORS):
             return ProviderError(
                 "EC2 rejected the credentials",

@@ -30,11 +30,13 @@ def credentials() -> Credentials:
     Raises:
         UsageError: The access key or the secret key is missing.
     """
-    source, values = "the environment", {name: os.environ.get(name.upper(), "") for name in _CREDENTIAL_KEYS}
+    source = "the environment"
+    values = {name: os.environ.get(name.upper(), "") for name in _CREDENTIAL_KEYS}
     if not any(values.values()):
         file = Path(os.environ.get("AWS_SHARED_CREDENTIALS_FILE") or "~/.aws/credentials").expanduser()
         profile = os.environ.get("AWS_PROFILE") or "default"
-        source, values = f"{file}, profile {profile}", _read_profile(file, profile)
+        source = f"{file}, profile {profile}"
+        values = _read_profile(file, profile)
     key, secret, token = (values.get(name, "") for name in _CREDENTIAL_KEYS)
     if not key or not secret:
         raise UsageError(

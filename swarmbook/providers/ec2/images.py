@@ -26,7 +26,8 @@ class ImageChoice:
     """
 
     def __init__(self, api: Ec2Api, requested: str, architecture: str, folder: Path) -> None:
-        self._api, self._requested = api, requested
+        self._api = api
+        self._requested = requested
         self._prefix = f"{requested}-{architecture}"
         self._file = folder / "ec2-images" / f"{api.region}-{self._prefix}"
         self.image = api.image(requested) if requested.startswith("ami-") else self._pinned() or self._latest()

@@ -70,18 +70,23 @@ class Orders:
             ProviderError: EC2 rejected the order.
         """
         token = self._token(spec.node)
-        started, exit_code, outcome = time.monotonic(), 0, ""
+        started = time.monotonic()
+        exit_code = 0
+        outcome = ""
         try:
             self._api.order(spec, token)
         except OrderUncertain as error:
             self._wait_for_instance(spec, token, error)
         except ProviderError as error:
-            exit_code, outcome = 1, error.seen or error.what
+            exit_code = 1
+            outcome = error.seen or error.what
             (self._folder / spec.node).unlink(missing_ok=True)
             raise
         finally:
             seconds = time.monotonic() - started
-            self._transcript.record("here", spec.cli_command(self._api.region, token), exit_code, seconds, outcome)
+            self._transcript.record(
+                "here", spec.cli_command(self._api.region, token), exit=exit_code, seconds=seconds, output=outcome
+            )
 
     def _wait_for_instance(self, spec: Spec, token: str, error: OrderUncertain) -> None:
         def poll() -> tuple[bool, str]:

@@ -81,7 +81,8 @@ class Ec2Provider:
     ) -> None:
         self._book = book
         self._scan = scan
-        self._console_s, self._settle_s = console_s, settle_s
+        self._console_s = console_s
+        self._settle_s = settle_s
         self._wait_for: Callable[..., Any] = partial(wait_for, first_s=first_s, slowest_s=slowest_s)
         self._instance_type: Callable[[str], InstanceType] = cache(lambda name: self._api.instance_type(name))
 
@@ -102,7 +103,14 @@ class Ec2Provider:
     @property
     def _orders(self) -> Orders:
         folder = self._book.cluster.folder / "orders"
-        return Orders(self._api, self._instances, folder, self._book.transcript, self._wait_for, self._settle_s)
+        return Orders(
+            api=self._api,
+            list_instances=self._instances,
+            folder=folder,
+            transcript=self._book.transcript,
+            wait_for=self._wait_for,
+            settle_s=self._settle_s,
+        )
 
     # -- ownership ---------------------------------------------------------------------------------------------
 
@@ -183,9 +191,9 @@ class Ec2Provider:
             ("credentials", "of an account", lambda: f"from {credentials().source}"),
         ):
             try:
-                rows.append(Check("here", what, expected, probe(), True))
+                rows.append(Check("here", what, wanted=expected, seen=probe(), ok=True))
             except UsageError as error:
-                rows.append(Check("here", what, expected, f"{error.what}; {error.next}", False))
+                rows.append(Check("here", what, wanted=expected, seen=f"{error.what}; {error.next}", ok=False))
         return rows
 
     def architecture(self) -> str:
@@ -195,7 +203,8 @@ class Ec2Provider:
             UsageError: The instance type cannot run the image.
         """
         params = self._book.params
-        kind, image = self._instance_type(params.ec2_type), self._image_choice.image
+        kind = self._instance_type(params.ec2_type)
+        image = self._image_choice.image
         if kind.architectures and image.architecture and image.architecture not in kind.architectures:
             raise UsageError(
                 f"the instance type {kind.name} cannot run the image {image.id}; nothing was ordered",
@@ -221,7 +230,8 @@ class Ec2Provider:
         params = self._book.params
         if params.ec2_subnet:
             return []
-        subnets, zones = self._api.subnets(params.ec2_subnets), self._api.zones(params.ec2_type)
+        subnets = self._api.subnets(params.ec2_subnets)
+        zones = self._api.zones(params.ec2_type)
         usable = [subnet for subnet in subnets if not zones or subnet.zone in zones]
         if params.ec2_subnets and (usable != subnets or len({subnet.vpc for subnet in subnets}) > 1):
             raise UsageError(
@@ -241,7 +251,8 @@ class Ec2Provider:
             if self._subnets
             else "not spread over zones"
         )
-        kind, image = self._instance_type(params.ec2_type), self._image_choice.image
+        kind = self._instance_type(params.ec2_type)
+        image = self._image_choice.image
         what = (
             f"{kind.name}: {kind.cpus} cores, {kind.memory_mb} MB, {params.ec2_os_disk} + {params.ec2_docker_disk} GB {params.ec2_disk_type}, "
             f"{image.name or image.id}, {params.ec2_region} ({zones})"
@@ -253,7 +264,13 @@ class Ec2Provider:
     def machines(self) -> list[Found]:
         self._refuse_foreign_instances()
         return [
-            Found(name, each.id, self._state(each), each.private_address, each.public_address)
+            Found(
+                name=name,
+                id=each.id,
+                state=self._state(each),
+                private_address=each.private_address,
+                public_address=each.public_address,
+            )
             for name, each in self._instances_by_name().items()
         ]
 
@@ -283,7 +300,8 @@ class Ec2Provider:
         return changes
 
     def plan_network(self, changes: Sequence[Change], ports: Sequence[tuple[str, int]]) -> list[Change]:
-        params, ordering = self._book.params, any(change.action is Action.ORDER for change in changes)
+        params = self._book.params
+        ordering = any(change.action is Action.ORDER for change in changes)
         if ordering and not self._book.cluster.nodes:
             networks = {subnet.id: Networks((subnet.cidr,)) for subnet in self._known_subnets}
             for parameter in params.subnets():
@@ -323,7 +341,8 @@ class Ec2Provider:
     def _specs(self, names: Sequence[str], existing: Iterable[Instance]) -> dict[str, Spec]:
         """Describe the new instances, placing each in the zone with the fewest of the cluster's instances."""
         used = Counter(instance.zone for instance in existing)
-        specs, groups = {}, self._security_group_ids() if names else []
+        specs = {}
+        groups = self._security_group_ids() if names else []
         for name in names:
             subnet = min(self._subnets, key=lambda each: used[each.zone], default=None)
             used.update([subnet.zone] if subnet else [])
@@ -441,12 +460,12 @@ class Ec2Provider:
         user = self._book.params.ec2_user
         # Docker and Consul are reached through SSH tunnels, so the security groups only need to allow SSH.
         return Node(
-            instance.node,
-            instance.id,
-            instance.private_address,
-            address,
-            endpoint,
-            key,
+            name=instance.node,
+            id=instance.id,
+            private_address=instance.private_address,
+            public_address=address,
+            ssh=endpoint,
+            host_key=key,
             user=user,
             disk=disk,
             tunnel=True,
@@ -463,19 +482,17 @@ class Ec2Provider:
         key = wait_for_host_key(
             self._wait_for,
             self._scan,
-            instance.node,
-            endpoint,
-            progress,
+            name=instance.node,
+            endpoint=endpoint,
+            progress=progress,
             timeout_s=self._book.params.wait_timeout,
             next=(
                 "check that a security group allows port 22 from this computer, "
                 "and that the address selected by ec2_ssh_interface is reachable; then run again"
             ),
         )
-        started, outcome = (
-            time.monotonic(),
-            "the console shows no host keys, so the key from the first connection is trusted",
-        )
+        started = time.monotonic()
+        outcome = "the console shows no host keys, so the key from the first connection is trusted"
         try:
             console_keys: str = self._wait_for(
                 f"the console of {instance.node} shows its host keys", read_console, timeout_s=self._console_s

@@ -82,7 +82,9 @@ class ClusterGroup:
     """
 
     def __init__(self, api: Ec2Api, name: str, params: Params) -> None:
-        self._api, self._name, self._params = api, name, params
+        self._api = api
+        self._name = name
+        self._params = params
 
     def find(self) -> SecurityGroup | None:
         """Return the group, or None if it does not exist."""

@@ -10,7 +10,8 @@ from typing import Any
 from swarmbook.ssh.probe import address, line, name, word
 
 #: Tags that identify a cluster's instances. ``Name`` is only for display, because users may change it.
-CLUSTER_TAG, NODE_TAG = "swarmbook-cluster", "swarmbook-node"
+CLUSTER_TAG = "swarmbook-cluster"
+NODE_TAG = "swarmbook-node"
 #: Device name of the second disk in an order. For its path inside the instance, see :meth:`Instance.second_disk`.
 SECOND_DISK = "/dev/sdf"
 ALL_PROTOCOLS = "-1"
@@ -132,10 +133,10 @@ class Spec:
 
     def cli_command(self, region: str, token: str) -> str:
         """Return the equivalent AWS CLI command for this order."""
-        disks = [
-            f"DeviceName={disk['DeviceName']},Ebs={{{','.join(f'{key}={value}' for key, value in disk['Ebs'].items())}}}"
-            for disk in self.disks()
-        ]
+        disks = []
+        for disk in self.disks():
+            ebs = ",".join(f"{key}={value}" for key, value in disk["Ebs"].items())
+            disks.append(f"DeviceName={disk['DeviceName']},Ebs={{{ebs}}}")
         tags = ",".join(f"{{Key={key},Value={value}}}" for key, value in self.tags.items())
         command = [
             "aws",

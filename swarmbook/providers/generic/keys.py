@@ -15,7 +15,9 @@ from swarmbook.ssh.routes import Route, RouteSettings, keys_to_try
 def host_routes(book: Book) -> dict[str, Route]:
     """Resolve the SSH route to each host in the parameters, or raise UsageError if the configuration is invalid."""
     p = book.params
-    settings = RouteSettings(book.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
+    settings = RouteSettings(
+        root=book.cluster.root, config=p.ssh_config, key=p.ssh_key_file, agent=p.ssh_agent, jump=p.ssh_jump
+    )
     return settings.routes(p.hosts)
 
 
@@ -47,6 +49,8 @@ def key_checks(book: Book) -> list[Check]:
     expected = "a private key without a passphrase, or a key in an SSH agent"
     same_keys = len(hosts) == 1
     return [
-        Check("here", "SSH key" if same_keys else f"SSH key for {', '.join(names)}", expected, actual, True)
+        Check(
+            "here", "SSH key" if same_keys else f"SSH key for {', '.join(names)}", wanted=expected, seen=actual, ok=True
+        )
         for actual, names in hosts.items()
     ]

@@ -77,7 +77,8 @@ class GenericProvider(Provider):
 
     def __init__(self, book: Book, *, first_s: float = 0.5, slowest_s: float = 5) -> None:
         self._book = book
-        self._first_s, self._slowest_s = first_s, slowest_s
+        self._first_s = first_s
+        self._slowest_s = slowest_s
         self._reachable: dict[str, Node] = {}
 
     # -- parameters and inventory ------------------------------------------------------------------------------
@@ -94,7 +95,7 @@ class GenericProvider(Provider):
             return key_checks(self._book)
         except (UsageError, WorldError) as error:
             expected = error.wanted or "a private key without a passphrase, or a key in an SSH agent"
-            return [Check("here", "SSH key", expected, f"{error.where}: {error.what}", False)]
+            return [Check("here", "SSH key", wanted=expected, seen=f"{error.where}: {error.what}", ok=False)]
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
         routes = self._ssh_routes
@@ -104,13 +105,22 @@ class GenericProvider(Provider):
         def check_host(node: Node) -> Found:
             try:
                 self._reachable[node.name] = self._inspect_host(node.name, node)
-                state, note = MachineState.RUNNING, ""
+                state = MachineState.RUNNING
+                note = ""
             except LoginRefused:
                 raise
             except HostUnreachable as error:
                 self._reachable.pop(node.name, None)
-                state, note = MachineState.UNRESPONSIVE, error.seen or error.what
-            return Found(node.name, node.id, state, node.private_address, node.public_address, note)
+                state = MachineState.UNRESPONSIVE
+                note = error.seen or error.what
+            return Found(
+                name=node.name,
+                id=node.id,
+                state=state,
+                private_address=node.private_address,
+                public_address=node.public_address,
+                note=note,
+            )
 
         routes = self._ssh_routes
         return list(
@@ -224,7 +234,17 @@ class GenericProvider(Provider):
         )
         with self._connect_jump_host(route.jump, known.jump if known is not None else None) as (jump, via):
             key = known.host_key if known is not None and pinned else self._scan_host_key(name, login, via)
-            node = Node(name, "", "", login.endpoint.host, login.endpoint, key, user=login.user, jump=jump, tunnel=True)
+            node = Node(
+                name=name,
+                id="",
+                private_address="",
+                public_address=login.endpoint.host,
+                ssh=login.endpoint,
+                host_key=key,
+                user=login.user,
+                jump=jump,
+                tunnel=True,
+            )
             with self._connect(node, self._identities(route, name, known)) as host:
                 info = self._read_host_info(host, login)
                 node = replace(node, identity=host.identity)
@@ -275,11 +295,21 @@ class GenericProvider(Provider):
             else:
                 key = self._scan_host_key("the jump host", login, via)
             node = Node(
-                "the jump host", "", "", login.endpoint.host, login.endpoint, key, user=login.user, jump=previous_jump
+                name="the jump host",
+                id="",
+                private_address="",
+                public_address=login.endpoint.host,
+                ssh=login.endpoint,
+                host_key=key,
+                user=login.user,
+                jump=previous_jump,
             )
             with self._connect(node, self._identities(route, "the jump host", known)) as host:
                 transport = host.connection().transport
-                yield Jump(login.endpoint, key, login.user, host.identity, previous_jump), transport
+                yield (
+                    Jump(ssh=login.endpoint, host_key=key, user=login.user, identity=host.identity, jump=previous_jump),
+                    transport,
+                )
 
     def _scan_host_key(self, name: str, login: Login, via: Any) -> str:
         try:

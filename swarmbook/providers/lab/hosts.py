@@ -41,10 +41,12 @@ def _logins(params: Params) -> Mapping[str, Login]:
     for name, login in logins.items():
         if login.endpoint.host != "127.0.0.1":
             raise UsageError(
-                f"the address of {name} is not on this computer", where=f"hosts: {name}={login}",
-                wanted="127.0.0.1 and a free port", seen=login.endpoint.host,
+                f"the address of {name} is not on this computer",
+                where=f"hosts: {name}={login}",
+                wanted="127.0.0.1 and a free port",
+                seen=login.endpoint.host,
                 next="remote hosts must already exist; to deploy to them: swarmbook run PARAMS",
-            )  # fmt: skip
+            )
     return logins
 
 
@@ -73,7 +75,14 @@ def create_hosts(params: Params, root: Path) -> list[str]:
     def start_host(name: str) -> None:
         login = logins[name]
         if name in new:
-            machines.create(name, addresses[name], image, params.lab_disk_gb, public, {_SSH_PORT: login.endpoint.port})
+            machines.create(
+                name,
+                address=addresses[name],
+                image=image,
+                disk_gb=params.lab_disk_gb,
+                login=public,
+                ports={_SSH_PORT: login.endpoint.port},
+            )
         else:
             machines.start(name, public)
         _create_sudo_user(machines, name, login.user, params.wait_timeout)
@@ -87,7 +96,8 @@ def _create_sudo_user(machines: Machines, name: str, user: str, timeout_s: float
     machines.node(name, timeout_s=timeout_s)  # wait until the machine has booted
     if user == "root":
         return
-    quoted_user, home = shlex.quote(user), f"/home/{shlex.quote(user)}"
+    quoted_user = shlex.quote(user)
+    home = f"/home/{shlex.quote(user)}"
     script = (
         f"id -u {quoted_user} >/dev/null 2>&1 || useradd --create-home --shell /bin/bash {quoted_user}; "
         f"install -d -m 700 -o {quoted_user} -g {quoted_user} {home}/.ssh && install -m 600 -o {quoted_user} -g {quoted_user} /root/.ssh/authorized_keys {home}/.ssh/ && rm -r /root/.ssh && "

@@ -80,7 +80,16 @@ class Machines:
             self._refuse_foreign(container.labels)
             state = MachineState.read(str(container.state))
             first, second = (container.addresses.get(each, "") for each in (self.network, self.second_network))
-            found.append(Machine(container.labels[_NODE_LABEL], container.id, state, first, container.ports, second))
+            found.append(
+                Machine(
+                    name=container.labels[_NODE_LABEL],
+                    id=container.id,
+                    state=state,
+                    private_address=first,
+                    ports=container.ports,
+                    second_address=second,
+                )
+            )
         return sorted(found, key=lambda machine: machine.name)
 
     def _refuse_foreign(self, labels: Mapping[str, str]) -> None:
@@ -294,12 +303,12 @@ cat /etc/ssh/ssh_host_ed25519_key.pub"""
         endpoints = {port: Endpoint("127.0.0.1", host_port) for port, host_port in machine.ports.items()}
         key_type, key = host_key.split()[:2]
         return Node(
-            name,
-            machine.id,
-            machine.private_address,
-            machine.private_address,
-            endpoints.pop(22),
-            f"{key_type} {key}",
+            name=name,
+            id=machine.id,
+            private_address=machine.private_address,
+            public_address=machine.private_address,
+            ssh=endpoints.pop(22),
+            host_key=f"{key_type} {key}",
             disk=_SECOND_DISK,
             ports=endpoints,
             # Connections to published ports arrive from the bridge's address, the first of its subnet.

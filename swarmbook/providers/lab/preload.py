@@ -36,10 +36,12 @@ def preloaded_machine_image(machines: Machines, machine: str, images: Sequence[s
     Raises:
         WorldError: The images cannot be packed on this engine.
     """
-    engine, containers = machines.engine, Containers(machines.engine)
+    engine = machines.engine
+    containers = Containers(machines.engine)
     recipe = hashlib.sha256("\0".join([machine, *sorted(images)]).encode()).hexdigest()[:12]
     tag = f"{PREFIX}node-with-images:{recipe}"
-    volume, labels = f"{machines.network}-images", {**machines.labels, _HELPER_LABEL: machines.cluster}
+    volume = f"{machines.network}-images"
+    labels = {**machines.labels, _HELPER_LABEL: machines.cluster}
     selector = f"{_HELPER_LABEL}={machines.cluster}"
     for leftover in containers.all(selector):
         containers.remove(leftover.id)
@@ -63,9 +65,10 @@ def preloaded_machine_image(machines: Machines, machine: str, images: Sequence[s
             containers.start(helper)
             if containers.wait(helper, _PACK_TIMEOUT_S) != 0:
                 raise WorldError(
-                    "the images cannot be preloaded into the lab's machine image", where=engine.name,
+                    "the images cannot be preloaded into the lab's machine image",
+                    where=engine.name,
                     seen=containers.logs(helper),
-                )  # fmt: skip
+                )
             # Clear the helper's labels, because other labs share the image.
             image_labels = {**dict.fromkeys(labels, ""), LABEL: "node-with-images", RECIPE: recipe}
             commit_image(engine, helper, tag, like=machine, labels=image_labels)

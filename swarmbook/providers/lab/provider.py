@@ -52,7 +52,8 @@ class LabProvider(Provider):
         return self._machines_on(ensure_engine())
 
     def _machines_on(self, engine: Engine) -> Machines:
-        info, recorded_id = engine.info(), self._engine_file.read_text().strip() if self._engine_file.exists() else ""
+        info = engine.info()
+        recorded_id = self._engine_file.read_text().strip() if self._engine_file.exists() else ""
         where = local_engine_environment().get("DOCKER_HOST") or "the local Docker socket"
         if recorded_id and info.id != recorded_id:
             raise WorldError(
@@ -97,7 +98,14 @@ class LabProvider(Provider):
             # The machines in the inventory may still exist, but cannot be checked without an engine.
             note = "no local Docker Engine is running"
             return [
-                Found(node.name, node.id, MachineState.UNKNOWN, node.private_address, node.public_address, note)
+                Found(
+                    name=node.name,
+                    id=node.id,
+                    state=MachineState.UNKNOWN,
+                    private_address=node.private_address,
+                    public_address=node.public_address,
+                    note=note,
+                )
                 for node in self._book.cluster.nodes
             ]
         public = self._book.cluster.key_file.with_suffix(".pub")
@@ -109,11 +117,11 @@ class LabProvider(Provider):
         )
         return [
             Found(
-                m.name,
-                m.id,
-                MachineState.KEYLESS if keyless[m.name] else m.state,
-                m.private_address,
-                m.private_address,
+                name=m.name,
+                id=m.id,
+                state=MachineState.KEYLESS if keyless[m.name] else m.state,
+                private_address=m.private_address,
+                public_address=m.private_address,
             )
             for m in machines.values()
         ]
@@ -165,11 +173,11 @@ class LabProvider(Provider):
             if change.action is Action.CREATE:
                 self._machines.create(
                     change.host,
-                    addresses[change.host],
-                    image,
-                    params.lab_disk_gb,
-                    key,
-                    dict.fromkeys(
+                    address=addresses[change.host],
+                    image=image,
+                    disk_gb=params.lab_disk_gb,
+                    login=key,
+                    ports=dict.fromkeys(
                         [
                             *(
                                 _SSH_PORT,
@@ -191,7 +199,9 @@ class LabProvider(Provider):
 
         Notebook 03 sends those images to machines that do not have them.
         """
-        engine, params, folder = self._machines.engine, self._book.params, self._book.cluster.folder
+        engine = self._machines.engine
+        params = self._book.params
+        folder = self._book.cluster.folder
         machine = Recipe("node", params.lab_base_image)
         if all(change.action is not Action.CREATE for change in changes):
             return ensure_image(engine, machine)[0]
@@ -218,7 +228,9 @@ class LabProvider(Provider):
             return preloaded_machine_image(self._machines, image, list(tags.values()))
         except WorldError as error:  # for example, the engine's file system does not support overlays
             output = f"{error.seen or ''}\n{error.what}; notebook 03 will send the images instead"
-            self._book.transcript.record("here", "lab-machine pack", 1, time.monotonic() - started, output)
+            self._book.transcript.record(
+                "here", "lab-machine pack", exit=1, seconds=time.monotonic() - started, output=output
+            )
             return image
 
     def wait(self, names: Sequence[str]) -> list[Node]:

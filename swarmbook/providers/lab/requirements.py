@@ -60,7 +60,8 @@ def _module_available(module: str) -> bool:
 
 def require_lab_host(engine: Engine) -> None:
     """Raise WorldError if lab machines could not boot on this engine."""
-    info, system = engine.info(), platform.system()
+    info = engine.info()
+    system = platform.system()
     local = system == "Linux" and info.kernel == platform.release()
     missing = [module for module in _MODULES if local and not _module_available(module)]
     if problem := lab_host_problem(info, system, missing):

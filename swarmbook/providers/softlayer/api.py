@@ -72,9 +72,11 @@ class SoftLayerApi:
                 next="correct sl_endpoint",
                 code=Code.CLEARTEXT_REFUSED,
             )
-        username, api_key = settings.get("username"), settings.get("api_key")
+        username = settings.get("username")
+        api_key = settings.get("api_key")
         if self.rehearsal:
-            username, api_key = USERNAME, rehearsal_key
+            username = USERNAME
+            api_key = rehearsal_key
             if not rehearsal_key:
                 raise UsageError(
                     "the endpoint is a local address, but no rehearsal server of this project runs there; "
@@ -246,7 +248,8 @@ class SoftLayerApi:
             raise self._provider_error(what, error) from None
 
     def _provider_error(self, what: str, error: Exception) -> ProviderError:
-        text, detail = str(error), _error_text(error)
+        text = str(error)
+        detail = _error_text(error)
         if "Invalid API token" in text or str(getattr(error, "faultCode", "")) == "401":
             return ProviderError(
                 "SoftLayer rejected the credentials",

@@ -68,22 +68,25 @@ class Orders:
             OrderUncertain: The response was lost, and the instance has not appeared.
             ProviderError: SoftLayer rejected the order.
         """
-        started, exit_code, outcome = time.monotonic(), 0, ""
+        started = time.monotonic()
+        exit_code = 0
+        outcome = ""
         try:
             return self._api.order(spec, [key_id])
         except OrderUncertain as error:
             outcome = f"no response; searched the account for {spec.fqdn}"
             return self._wait_for_instance(spec, before, error)
         except ProviderError as error:
-            exit_code, outcome = 1, error.seen or error.what
+            exit_code = 1
+            outcome = error.seen or error.what
             raise
         finally:
             self._transcript.record(
                 "here",
                 _cli_command(spec, key.label, tags, self._api.rehearsal),
-                exit_code,
-                time.monotonic() - started,
-                outcome,
+                exit=exit_code,
+                seconds=time.monotonic() - started,
+                output=outcome,
             )
 
     def _wait_for_instance(self, spec: Spec, before: Collection[int], error: OrderUncertain) -> int:
@@ -145,7 +148,8 @@ class Orders:
             ProviderError: Cancellation was repeatedly rejected although the instance has no active transaction.
             WaitTimeout: The instance still exists after ``timeout_s`` seconds.
         """
-        accepted, refusals = False, 0
+        accepted = False
+        refusals = 0
 
         def poll() -> tuple[bool, str]:
             nonlocal accepted, refusals

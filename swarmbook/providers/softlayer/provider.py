@@ -161,8 +161,8 @@ class SoftLayerProvider:
             params = self._book.params
             actual = f"for {SoftLayerApi(*endpoint(params.sl_endpoint, self._book.cluster.root, params.lab_base_image)).endpoint}"
         except UsageError as error:
-            return [Check("here", "credentials", "of an account", f"{error.what}; {error.next}", False)]
-        return [Check("here", "credentials", "of an account", actual, True)]
+            return [Check("here", "credentials", wanted="of an account", seen=f"{error.what}; {error.next}", ok=False)]
+        return [Check("here", "credentials", wanted="of an account", seen=actual, ok=True)]
 
     def architecture(self) -> str:
         return "amd64"
@@ -218,7 +218,11 @@ class SoftLayerProvider:
                 )
         return [
             Found(
-                name, self._node_id(instance), self._state(instance), instance.private_address, instance.public_address
+                name=name,
+                id=self._node_id(instance),
+                state=self._state(instance),
+                private_address=instance.private_address,
+                public_address=instance.public_address,
             )
             for name, instance in self._instances_by_name().items()
         ]
@@ -287,7 +291,9 @@ class SoftLayerProvider:
         def apply(change: Change) -> None:
             instance = existing.get(change.host)
             if instance is None:
-                instance_id = self._orders.place(self._spec(change.host), self._key, key, self._tags(), before)
+                instance_id = self._orders.place(
+                    self._spec(change.host), key=self._key, key_id=key, tags=self._tags(), before=before
+                )
                 self._orders.tag(instance_id, self._tags(), timeout_s)
                 return
             if change.action is Action.START_MACHINE:
@@ -346,21 +352,29 @@ class SoftLayerProvider:
         """Convert an instance to a node. The host key is fetched on first contact and then stays pinned."""
         private = self._book.params.sl_ssh_interface == "private"
         address = instance.private_address if private else instance.public_address
-        ssh_endpoint, id = Endpoint(address, 22), self._node_id(instance)
+        ssh_endpoint = Endpoint(address, 22)
+        id = self._node_id(instance)
         pinned = known.host_key if known is not None and known.id == id and self._book.cluster.is_pinned(known) else ""
         # Docker and Consul are reached through SSH tunnels, so their ports need not be open to the internet or the
         # account's VPN.
         key = pinned or wait_for_host_key(
             self._wait_for,
             self._scan,
-            instance.hostname,
-            ssh_endpoint,
-            progress,
+            name=instance.hostname,
+            endpoint=ssh_endpoint,
+            progress=progress,
             timeout_s=self._book.params.wait_timeout,
             next="check that this computer can reach the address (sl_ssh_interface: private requires the account's VPN), then run again",
         )
         return Node(
-            instance.hostname, id, instance.private_address, address, ssh_endpoint, key, disk=_DOCKER_DISK, tunnel=True
+            name=instance.hostname,
+            id=id,
+            private_address=instance.private_address,
+            public_address=address,
+            ssh=ssh_endpoint,
+            host_key=key,
+            disk=_DOCKER_DISK,
+            tunnel=True,
         )
 
     # -- removal -----------------------------------------------------------------------------------------------

@@ -79,11 +79,19 @@ class Spec:
     def arguments(self, key_ids: Iterable[int] = ()) -> dict[str, Any]:
         """Return the arguments for ``VSManager.create_instance``, which silently ignores unknown names."""
         arguments: dict[str, Any] = {
-            "hostname": self.hostname, "domain": self.domain, "datacenter": self.datacenter, "os_code": self.os_code,
-            "cpus": self.cpus, "memory": self.memory_mb, "hourly": self.hourly, "local_disk": self.local_disk,
+            "hostname": self.hostname,
+            "domain": self.domain,
+            "datacenter": self.datacenter,
+            "os_code": self.os_code,
+            "cpus": self.cpus,
+            "memory": self.memory_mb,
+            "hourly": self.hourly,
+            "local_disk": self.local_disk,
             "disks": [str(size) for size in self.disks_gb],
-            "nic_speed": self.nic_mbps, "ssh_keys": list(key_ids), "userdata": self.mark,
-        }  # fmt: skip
+            "nic_speed": self.nic_mbps,
+            "ssh_keys": list(key_ids),
+            "userdata": self.mark,
+        }
         vlans = {"public_vlan": self.public_vlan, "private_vlan": self.private_vlan}
         return {**arguments, **{name: id for name, id in vlans.items() if id}}
 
@@ -124,7 +132,8 @@ class Instance:
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Instance:
         """Parse an API object. Malformed data raises ValueError, KeyError, TypeError or AttributeError."""
-        public, private = entry.get("primaryIpAddress") or "", entry.get("primaryBackendIpAddress") or ""
+        public = entry.get("primaryIpAddress") or ""
+        private = entry.get("primaryBackendIpAddress") or ""
         status = (entry.get("activeTransaction") or {}).get("transactionStatus") or {}
         busy = "busy" if entry.get("activeTransaction") else ""
         return cls(
@@ -161,11 +170,11 @@ class AccountKey:
     def from_json(cls, entry: Mapping[str, Any]) -> AccountKey:
         """Parse an API object. Malformed data raises ValueError, KeyError, TypeError or AttributeError."""
         return cls(
-            _parse_id(entry["id"]),
-            parse_text(entry["label"]),
-            parse_text(entry.get("fingerprint", "")),
-            parse_text(entry.get("key", "")),
-            parse_text(entry.get("notes") or ""),
+            id=_parse_id(entry["id"]),
+            label=parse_text(entry["label"]),
+            fingerprint=parse_text(entry.get("fingerprint", "")),
+            text=parse_text(entry.get("key", "")),
+            notes=parse_text(entry.get("notes") or ""),
         )
 
 

@@ -58,7 +58,7 @@ class Account:
             faults.add(Fault(**{key: value for key, value in entry.items() if key != "left"}), entry["left"])
         keys = {int(key["id"]): key for key in data["keys"]}
         guests = {int(guest["id"]): Guest(**guest) for guest in data["guests"]}
-        return cls(keys, guests, faults, int(data["last"]), data["up_s"])
+        return cls(keys=keys, guests=guests, faults=faults, last_id=int(data["last"]), up_s=data["up_s"])
 
 
 class AccountFile:

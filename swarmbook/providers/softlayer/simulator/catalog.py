@@ -37,17 +37,27 @@ class Item:
         """Return the item's price entry for an order."""
         item = {"id": self.id, "keyName": self.key, "description": self.description, "capacity": self.value}
         return {
-            "id": self.id + 1000, "itemId": self.id, "hourlyRecurringFee": self.hourly, "recurringFee": self.monthly,
+            "id": self.id + 1000,
+            "itemId": self.id,
+            "hourlyRecurringFee": self.hourly,
+            "recurringFee": self.monthly,
             "setupFee": "0",
-            "locationGroupId": "", "item": item, "categories": [{"id": self.id, "categoryCode": self.category}],
-        }  # fmt: skip
+            "locationGroupId": "",
+            "item": item,
+            "categories": [{"id": self.id, "categoryCode": self.category}],
+        }
 
     def document(self) -> dict[str, Any]:
         """Return the item's entry in a product package."""
         document: dict[str, Any] = {
-            "id": self.id, "keyName": self.key, "description": self.description, "capacity": self.value,
-            "attributes": [], "itemCategory": {"id": self.id, "categoryCode": self.category}, "prices": [self.price()],
-        }  # fmt: skip
+            "id": self.id,
+            "keyName": self.key,
+            "description": self.description,
+            "capacity": self.value,
+            "attributes": [],
+            "itemCategory": {"id": self.id, "categoryCode": self.category},
+            "prices": [self.price()],
+        }
         if self.category == "os":
             document["softwareDescription"] = {
                 "id": self.id,
@@ -64,7 +74,7 @@ def _items() -> Iterator[Item]:
         "UBUNTU_24_64": "Ubuntu Linux 24.04 LTS Minimal (64 bit)",
         "UBUNTU_20_64": "Ubuntu Linux 20.04 LTS Minimal (64 bit)",
         "UBUNTU_LATEST": "Ubuntu Linux 22.04 LTS Minimal (64 bit)",
-    }  # fmt: skip
+    }
     rows: list[tuple[str, str, str, str, str, str]] = []
     rows += [("os", f"OS_{code}", name, code, "0", "0") for code, name in systems.items()]
     rows += [
@@ -99,7 +109,15 @@ def _items() -> Iterator[Item]:
         for n in (10, 100, 1000)
     ]
     for number, (category, key, description, value, hourly, monthly) in enumerate(rows, 1):
-        yield Item(number, category, key, f"{description} (REHEARSAL)", value, hourly, monthly)
+        yield Item(
+            id=number,
+            category=category,
+            key=key,
+            description=f"{description} (REHEARSAL)",
+            value=value,
+            hourly=hourly,
+            monthly=monthly,
+        )
 
 
 class Catalog:
@@ -162,14 +180,22 @@ class Catalog:
         """Return the response to ``Account::getNetworkVlans``, with instance counts of zero."""
         return [
             {
-                "id": v.id, "vlanNumber": v.number, "networkSpace": v.space,
-                "fullyQualifiedName": f"{v.datacenter}.rehearsal.{v.number}", "name": "REHEARSAL",
-                "datacenter": self.datacenter(v.datacenter), "podName": f"{v.datacenter}.pod01", "hardwareCount": 0,
-                "subnetCount": 1, "totalPrimaryIpAddressCount": 16, "virtualGuestCount": 0, "tagReferences": [],
+                "id": v.id,
+                "vlanNumber": v.number,
+                "networkSpace": v.space,
+                "fullyQualifiedName": f"{v.datacenter}.rehearsal.{v.number}",
+                "name": "REHEARSAL",
+                "datacenter": self.datacenter(v.datacenter),
+                "podName": f"{v.datacenter}.pod01",
+                "hardwareCount": 0,
+                "subnetCount": 1,
+                "totalPrimaryIpAddressCount": 16,
+                "virtualGuestCount": 0,
+                "tagReferences": [],
                 "primaryRouter": {"datacenter": self.datacenter(v.datacenter)},
             }
             for v in self.vlans
-        ]  # fmt: skip
+        ]
 
     def prices_for(self, spec: Mapping[str, Any]) -> list[dict[str, Any]]:
         """Return the prices for a ``Virtual_Guest::createObject`` template, or raise ServiceError if it is invalid."""

@@ -210,7 +210,8 @@ class Cloud:
 
     def _add_key(self, call: Call) -> dict[str, Any]:
         template = call.args[0]
-        text, label = str(template.get("key", "")).strip(), str(template.get("label", ""))
+        text = str(template.get("key", "")).strip()
+        label = str(template.get("label", ""))
         try:
             body = base64.b64decode(text.split()[1], validate=True)
         except (IndexError, binascii.Error):
@@ -281,7 +282,13 @@ class Cloud:
                 self.keys[key["id"]]["key"] for key in guest.spec.get("sshKeys") or [] if key["id"] in self.keys
             )
             user_data = "".join(str(data["value"]) for data in guest.spec.get("userData") or [])
-            self.machines.start_creating(guest.id, guest.fqdn, keys, disks[0] if disks else 0, user_data)
+            self.machines.start_creating(
+                guest.id,
+                fqdn=guest.fqdn,
+                public_keys=keys,
+                second_disk_gb=disks[0] if disks else 0,
+                user_data=user_data,
+            )
             self._created.add(guest.id)
 
     def _forget_removed(self) -> None:
@@ -290,7 +297,9 @@ class Cloud:
                 del self.guests[guest.id]
 
     def _document(self, guest: Guest) -> dict[str, Any]:
-        return guest_document(guest, self._condition(guest), self.catalog, self.keys, ROOT_PASSWORD)
+        return guest_document(
+            guest, condition=self._condition(guest), catalog=self.catalog, keys=self.keys, password=ROOT_PASSWORD
+        )
 
     def _documents(self) -> list[dict[str, Any]]:
         self._forget_removed()
@@ -313,7 +322,7 @@ class Cloud:
                     raise _not_found("SoftLayer_Security_Ssh_Key", key["id"])
         guests = []
         for spec, prices in checked:
-            guest = Guest(self._next_id(), dict(spec), prices, _now(), time.time())
+            guest = Guest(id=self._next_id(), spec=dict(spec), prices=prices, created=_now(), ordered=time.time())
             guest.never_up = self.faults.take(("never-up",), guest.hostname) is not None
             guest.no_private_address = self.faults.take(("no-private-address",), guest.hostname) is not None
             self.guests[guest.id] = guest
@@ -327,10 +336,11 @@ class Cloud:
 
     def _tags(self) -> list[dict[str, Any]]:
         names = sorted({tag for guest in self.guests.values() for tag in guest.tags})
-        return [
-            {"id": index, "name": name, "referenceCount": sum(name in guest.tags for guest in self.guests.values())}
-            for index, name in enumerate(names, 1)
-        ]
+        tags = []
+        for index, name in enumerate(names, 1):
+            references = sum(name in guest.tags for guest in self.guests.values())
+            tags.append({"id": index, "name": name, "referenceCount": references})
+        return tags
 
     def _tag_references(self, call: Call) -> CallResult:
         name = next((tag["name"] for tag in self._tags() if tag["id"] == call.id), None)
@@ -356,11 +366,14 @@ class Cloud:
     def _template(self, spec: Mapping[str, Any]) -> dict[str, Any]:
         prices = self.catalog.prices_for(spec)
         return {
-            "complexType": "SoftLayer_Container_Product_Order_Virtual_Guest", "packageId": 46,
+            "complexType": "SoftLayer_Container_Product_Order_Virtual_Guest",
+            "packageId": 46,
             "location": str(self.catalog.datacenter(spec["datacenter"]["name"])["id"]),
-            "quantity": 1, "useHourlyPricing": bool(spec.get("hourlyBillingFlag")), "prices": prices,
+            "quantity": 1,
+            "useHourlyPricing": bool(spec.get("hourlyBillingFlag")),
+            "prices": prices,
             "virtualGuests": [{key: value for key, value in spec.items() if key != "userData" and value is not None}],
-        }  # fmt: skip
+        }
 
     def _with_current_prices(self, order: Mapping[str, Any]) -> dict[str, Any]:
         return {

@@ -71,11 +71,11 @@ class Fault:
                 f"{text!r}: expected KIND[,on=NAME][,times=N][,seconds=S], where KIND is one of {', '.join(KINDS)}"
             )
         return cls(
-            kind,  # type: ignore[arg-type]
-            options.get("on", "*"),
-            int(options.get("times", 0)),
-            float(options.get("seconds", 0)),
-            options.get("text", ""),
+            kind=kind,  # type: ignore[arg-type]
+            on=options.get("on", "*"),
+            times=int(options.get("times", 0)),
+            seconds=float(options.get("seconds", 0)),
+            text=options.get("text", ""),
         )
 
 

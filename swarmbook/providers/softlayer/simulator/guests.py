@@ -79,11 +79,17 @@ def guest_document(
     monthly = sum(float(price["recurringFee"] or 0) for price in guest.prices)
     document: dict[str, Any] = {
         **guest.receipt(),
-        "domain": spec["domain"], "modifyDate": guest.created, "provisionDate": guest.ready,
-        "notes": "REHEARSAL: nothing was rented", "maxCpu": spec.get("startCpus"), "maxMemory": spec.get("maxMemory"),
-        "localDiskFlag": bool(spec.get("localDiskFlag")), "hourlyBillingFlag": bool(spec.get("hourlyBillingFlag")),
+        "domain": spec["domain"],
+        "modifyDate": guest.created,
+        "provisionDate": guest.ready,
+        "notes": "REHEARSAL: nothing was rented",
+        "maxCpu": spec.get("startCpus"),
+        "maxMemory": spec.get("maxMemory"),
+        "localDiskFlag": bool(spec.get("localDiskFlag")),
+        "hourlyBillingFlag": bool(spec.get("hourlyBillingFlag")),
         "privateNetworkOnlyFlag": bool(spec.get("privateNetworkOnlyFlag")),
-        "dedicatedAccountHostOnlyFlag": False, "transientGuestFlag": False,
+        "dedicatedAccountHostOnlyFlag": False,
+        "transientGuestFlag": False,
         "primaryIpAddress": condition.public_address or None,
         "primaryBackendIpAddress": None if guest.no_private_address else condition.private_address or None,
         "powerState": {"keyName": power[0], "name": power[1]},
@@ -92,23 +98,38 @@ def guest_document(
         "deviceStatus": {"name": "Running" if running else "Provisioning"},
         "datacenter": catalog.datacenter(spec["datacenter"]["name"]),
         "networkComponents": [
-            {"id": guest.id * 10 + port, "name": "eth", "port": port,
-             "maxSpeed": (spec.get("networkComponents") or [{"maxSpeed": 100}])[0]["maxSpeed"],
-             "securityGroupBindings": []} for port in (0, 1)],
+            {
+                "id": guest.id * 10 + port,
+                "name": "eth",
+                "port": port,
+                "maxSpeed": (spec.get("networkComponents") or [{"maxSpeed": 100}])[0]["maxSpeed"],
+                "securityGroupBindings": [],
+            }
+            for port in (0, 1)
+        ],
         "blockDevices": [
-            {"id": guest.id * 10 + int(disk["device"]), "device": disk["device"], "mountType": "Disk",
-             "diskImage": {
-                 "capacity": int(disk["diskImage"]["capacity"]), "units": "GB",
-                 "description": f"REHEARSAL disk {disk['device']}",
-             }} for disk in disks],
+            {
+                "id": guest.id * 10 + int(disk["device"]),
+                "device": disk["device"],
+                "mountType": "Disk",
+                "diskImage": {
+                    "capacity": int(disk["diskImage"]["capacity"]),
+                    "units": "GB",
+                    "description": f"REHEARSAL disk {disk['device']}",
+                },
+            }
+            for disk in disks
+        ],
         "operatingSystem": {
             "passwords": [{"username": "root", "password": password}],
             "softwareLicense": {"softwareDescription": software},
         },
-        "softwareComponents": [{
-            "passwords": [{"username": "root", "password": password}],
-            "softwareLicense": {"softwareDescription": software},
-        }],
+        "softwareComponents": [
+            {
+                "passwords": [{"username": "root", "password": password}],
+                "softwareLicense": {"softwareDescription": software},
+            }
+        ],
         "userData": [dict(data) for data in spec.get("userData") or []],
         "tagReferences": [
             {"id": guest.id * 10 + index, "tag": {"id": index, "name": tag}} for index, tag in enumerate(guest.tags)
@@ -116,12 +137,15 @@ def guest_document(
         "networkVlans": vlans,
         "sshKeys": [keys[key["id"]] for key in spec.get("sshKeys") or [] if key["id"] in keys],
         "billingItem": {
-            "id": guest.id + 5_000_000, "nextInvoiceTotalRecurringAmount": monthly, "nextInvoiceChildren": [],
+            "id": guest.id + 5_000_000,
+            "nextInvoiceTotalRecurringAmount": monthly,
+            "nextInvoiceChildren": [],
             "orderItem": {
                 "id": guest.id + 6_000_000,
                 "order": {"id": guest.id + 7_000_000, "userRecord": {"username": "REHEARSAL"}},
-            }},
-    }  # fmt: skip
+            },
+        },
+    }
     if transaction:
         document["activeTransaction"] = {
             "id": guest.id + 8_000_000,

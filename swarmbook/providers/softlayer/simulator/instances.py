@@ -75,7 +75,8 @@ class LabInstances:
         if machine is None:
             return MachineStatus(transaction="Assign Host")
         # Instances created by release 0.2.0 have one address, which is both public and private.
-        public, private = machine.private_address, machine.second_address or machine.private_address
+        public = machine.private_address
+        private = machine.second_address or machine.private_address
         if machine.state is MachineState.RUNNING:
             return MachineStatus(True, "", public, private)
         return (
@@ -119,7 +120,8 @@ class LabInstances:
         return self._cache
 
     def _create(self, id: int, fqdn: str, public_keys: tuple[str, ...], second_disk_gb: int, user_data: str) -> None:
-        machines, name = self._machines(), str(id)
+        machines = self._machines()
+        name = str(id)
         for machine in machines.all(name):
             if machine.state is not MachineState.CREATED:
                 return
@@ -137,8 +139,25 @@ class LabInstances:
         subnet = machines.subnet()
         private = str(vlan[int(ipaddress.IPv4Address(public)) - int(subnet[0])])
         routes = [f"default via {subnet[1]}", *(f"{network} via {vlan[1]}" for network in _PRIVATE_ROUTES)]
-        guest = CloudGuest(name, fqdn, public_keys, "root", {private: "eth0", public: "eth1"}, routes, user_data)
-        machines.create(name, public, image, second_disk_gb, guest, {}, second_address=private, disk=_DISK)
+        guest = CloudGuest(
+            id=name,
+            fqdn=fqdn,
+            public_keys=public_keys,
+            user="root",
+            interfaces={private: "eth0", public: "eth1"},
+            routes=routes,
+            user_data=user_data,
+        )
+        machines.create(
+            name,
+            address=public,
+            image=image,
+            disk_gb=second_disk_gb,
+            login=guest,
+            ports={},
+            second_address=private,
+            disk=_DISK,
+        )
 
     def _remove(self, id: int) -> None:
         engine = local_engine()

@@ -90,12 +90,20 @@ class MemoryMachines:
 
     def condition(self, id: int) -> MachineStatus:
         with self._lock:
-            now, index = self._clock(), list(self._created_at).index(id) + 1
+            now = self._clock()
+            index = list(self._created_at).index(id) + 1
             # Public addresses come from the documentation range (RFC 5737).
-            public, private = f"203.0.113.{index % 254 + 1}", f"10.77.{index // 254}.{index % 254 + 1}"
+            public = f"203.0.113.{index % 254 + 1}"
+            private = f"10.77.{index // 254}.{index % 254 + 1}"
             if id in self._cancelled_at:
                 gone = now - self._cancelled_at[id] >= self._end_s
-                return MachineStatus(False, "" if gone else "Reclaim", public, private, gone)
+                return MachineStatus(
+                    running=False,
+                    transaction="" if gone else "Reclaim",
+                    public_address=public,
+                    private_address=private,
+                    gone=gone,
+                )
             progress = 1.0 if self._up_s <= 0 else (now - self._created_at[id]) / self._up_s
             if progress >= 1:
                 return MachineStatus(id not in self._halted, "", public, private, halted=id in self._halted)

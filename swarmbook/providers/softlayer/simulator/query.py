@@ -48,7 +48,8 @@ def _parse_properties(tokens: list[str], text: str) -> tuple[Mask, list[str]]:
             raise _malformed_mask_error(text)
         subtree = mask.setdefault(name, {})
         while tokens[:1] == ["."] and len(tokens) > 1:
-            subtree, tokens = subtree.setdefault(tokens[1], {}), tokens[2:]
+            subtree = subtree.setdefault(tokens[1], {})
+            tokens = tokens[2:]
         if tokens[:1] == ["["]:
             inner, tokens = _parse_properties(tokens[1:], text)
             subtree.update(inner)
@@ -126,9 +127,11 @@ def _matches_operation(value: Any, criterion: Mapping[str, Any]) -> bool:
     if isinstance(operation, (bool, int, float)) or value is None:
         return value is not None and str(value).lower() == str(operation).lower()
     operator, _, operand = str(operation).partition(" ")
-    text, lower = str(value), str(value).lower()
+    text = str(value)
+    lower = str(value).lower()
     if operator in ("<", ">", "<=", ">="):
-        number, limit = float(text), float(operand)
+        number = float(text)
+        limit = float(operand)
         return bool({"<": number < limit, ">": number > limit, "<=": number <= limit, ">=": number >= limit}[operator])
     checks: dict[str, bool] = {
         # The match must be exact, because the client uses it to resolve a hostname before it cancels an instance.

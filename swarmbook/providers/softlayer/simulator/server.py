@@ -22,7 +22,8 @@ _PREFIX = "SoftLayer_"
 _MAX_BODY_BYTES = 1 << 20
 #: Seconds after which an idle connection is closed.
 _IDLE_TIMEOUT_S = 300
-_XMLRPC, _REST = "/xmlrpc/v3.1", "/rest/v3.1"
+_XMLRPC = "/xmlrpc/v3.1"
+_REST = "/rest/v3.1"
 
 
 class Simulator:
@@ -185,21 +186,23 @@ def _from_xmlrpc(service: str, method: str, params: tuple[Any, ...], authorizati
     limits = headers.get("resultLimit", {})
     mask = (headers.get("SoftLayer_ObjectMask") or headers.get(f"{service}ObjectMask") or {}).get("mask", "")
     return Call(
-        f"{service.removeprefix(_PREFIX)}::{method}",
-        _parse_id((headers.get(f"{service}InitParameters") or {}).get("id")),
-        tuple(params[1:]),
-        mask if isinstance(mask, str) else "",
-        headers.get(f"{service}ObjectFilter") or {},
-        int(limits.get("limit") or 0),
-        int(limits.get("offset") or 0),
-        str(credentials.get("username", basic[0])),
-        str(credentials.get("apiKey", basic[1])),
+        name=f"{service.removeprefix(_PREFIX)}::{method}",
+        id=_parse_id((headers.get(f"{service}InitParameters") or {}).get("id")),
+        args=tuple(params[1:]),
+        mask=mask if isinstance(mask, str) else "",
+        filter=headers.get(f"{service}ObjectFilter") or {},
+        limit=int(limits.get("limit") or 0),
+        offset=int(limits.get("offset") or 0),
+        username=str(credentials.get("username", basic[0])),
+        api_key=str(credentials.get("apiKey", basic[1])),
     )
 
 
 def _from_rest(path: str, query: str, body: bytes, authorization: str) -> Call:
     parts = [unquote(part) for part in path.removeprefix(_REST).removesuffix(".json").strip("/").split("/")]
-    service, method, id = parts[0], parts[-1], parts[1] if len(parts) == 3 else None
+    service = parts[0]
+    method = parts[-1]
+    id = parts[1] if len(parts) == 3 else None
     options = {key: values[0] for key, values in parse_qs(query).items()}
     offset, _, limit = options.get("resultLimit", "0,0").partition(",")
     return Call(
