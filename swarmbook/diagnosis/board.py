@@ -53,10 +53,11 @@ def build_cards(names: Sequence[str], rows: Sequence[NodeStatus], once_healthy: 
             unhealthy now, it is shown as broken instead of pending.
     """
     by_node = {row.node: row for row in rows}
-    return [
-        Card(name, tuple(_build_component(name, part, by_node.get(name), once_healthy) for part in _COMPONENTS))
-        for name in names
-    ]
+    cards = []
+    for name in names:
+        parts = tuple(_build_component(name, part, by_node.get(name), once_healthy) for part in _COMPONENTS)
+        cards.append(Card(name, parts))
+    return cards
 
 
 def _build_component(name: str, part: str, row: NodeStatus | None, once_healthy: set[tuple[str, str]]) -> Part:
@@ -64,7 +65,12 @@ def _build_component(name: str, part: str, row: NodeStatus | None, once_healthy:
     if healthy:
         once_healthy.add((name, part))
         return Part(part, label, "ok")
-    style = "bad" if (name, part) in once_healthy else "wait" if starting else "none"
+    if (name, part) in once_healthy:
+        style = "bad"
+    elif starting:
+        style = "wait"
+    else:
+        style = "none"
     if style == "bad" and not label:
         label = "gone" if row is not None and row.reachable else "unknown"
     return Part(part, label, style)
@@ -96,7 +102,11 @@ def _component_status(part: str, row: NodeStatus | None) -> tuple[str, bool, boo
 
 
 def _role_or_state(state: SwarmState | ContainerState, role: Role | ConsulRole | None) -> str:
-    return str(role) if role is not None else "" if str(state) == "none" else str(state)
+    if role is not None:
+        return str(role)
+    if str(state) == "none":
+        return ""
+    return str(state)
 
 
 def table(node_cards: Sequence[Card]) -> Table:
@@ -127,9 +137,12 @@ class Board:
         slowest_s: float = _IDLE_INTERVAL_S,
         shared: SharedPoll | None = None,
     ) -> None:
-        self._params, self._cluster, self._show = params, cluster, show
+        self._params = params
+        self._cluster = cluster
+        self._show = show
         self._ask = ask or self._query_nodes
-        self._first_s, self._slowest_s = first_s, slowest_s
+        self._first_s = first_s
+        self._slowest_s = slowest_s
         self._shared = shared or SharedPoll(_shared_poll_key(params, cluster))
         self._stopped = threading.Event()
         self._book: Book | None = None
@@ -145,7 +158,8 @@ class Board:
         self._stopped.set()
 
     def _run(self) -> None:
-        began, shown = time.monotonic(), 0.0
+        began = time.monotonic()
+        shown = 0.0
         while not self._stopped.is_set() and time.monotonic() - began < _LIFETIME_S:
             page = self._shared.take(self._poll)
             if page is not None and page.at != shown:
@@ -158,7 +172,8 @@ class Board:
             self._book.close()
 
     def _poll(self, before: RenderedPage | None) -> RenderedPage:
-        started, started_at = time.monotonic(), time.time()
+        started = time.monotonic()
+        started_at = time.time()
         is_recent = before is not None and started_at - before.at < _HEALTH_HISTORY_TIMEOUT_S
         once_healthy = (
             {(str(node), str(part)) for node, part in before.was} if before is not None and is_recent else set()
@@ -168,19 +183,24 @@ class Board:
             rows = table(node_cards)
             table_text = rows.to_text()
             unchanged = before is not None and table_text == before.words
-            title, clock = f"Cluster {self._cluster.name}", time.strftime("%H:%M:%S")
+            title = f"Cluster {self._cluster.name}"
+            clock = time.strftime("%H:%M:%S")
             # The table is for screen readers and for viewers that do not show images.
             picture = as_image(mask(topology(node_cards, title)))
             details = tag("details", tag("summary", f"as a table; updated {clock}"), rows.to_html())
-            html, text = mask(f"{picture}{details}"), mask(f"{title}, updated {clock}\n{table_text}")
+            html = mask(f"{picture}{details}")
+            text = mask(f"{title}, updated {clock}\n{table_text}")
         # Show the error on the board instead of raising it, so that the notebook is not disturbed.
         except Exception as error:
-            table_text, unchanged = "", True
+            table_text = ""
+            unchanged = True
             text = mask(f"the board cannot refresh: {getattr(error, 'what', None) or error}")
             html = tag("p", "✘ ", text)
         pause, factor = (self._slowest_s, _IDLE_PAUSE_FACTOR) if unchanged else (self._first_s, _ACTIVE_PAUSE_FACTOR)
         rest_s = max(pause, min(factor * (time.monotonic() - started), _MAX_PAUSE_S))
-        return RenderedPage(html, text, table_text, sorted(once_healthy), time.time(), rest_s)
+        return RenderedPage(
+            html=html, text=text, words=table_text, was=sorted(once_healthy), at=time.time(), rest_s=rest_s
+        )
 
     def _query_nodes(self) -> Sequence[NodeStatus]:
         """Query the nodes over the board's own connections, and reconnect when the inventory changes."""

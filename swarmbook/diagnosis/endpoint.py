@@ -30,7 +30,11 @@ def role_of(status: AgentStatus | None) -> str:
         return "fenced" if status.reader and status.read_only else ""
     if status.follows:
         return "replica" if status.replica is not None else "standby"
-    return "writer" if status.writer else "fenced" if status.read_only else "open"
+    if status.writer:
+        return "writer"
+    if status.read_only:
+        return "fenced"
+    return "open"
 
 
 def endpoint_lines(writer: str, addresses: Mapping[str, Address]) -> list[str]:

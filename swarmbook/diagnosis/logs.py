@@ -278,11 +278,11 @@ def collect(
         answers[name] = (sections, problem)
         nodes.append(
             NodeLogs(
-                name,
-                folder / f"{name}.txt",
-                len(page.encode()),
-                problem.splitlines()[0] if problem else "",
-                not unresponsive,
+                node=name,
+                file=folder / f"{name}.txt",
+                size=len(page.encode()),
+                error=problem.splitlines()[0] if problem else "",
+                answered=not unresponsive,
             )
         )
     lines = pick_relevant_lines(

@@ -58,7 +58,9 @@ class Facts:
     """
 
     def __init__(self, book: Book, verified: bool) -> None:
-        self.book, self.params, self.verified = book, book.params, verified
+        self.book = book
+        self.params = book.params
+        self.verified = verified
         self.now = datetime.now(timezone.utc)
 
     @cached_property
@@ -81,7 +83,8 @@ class Facts:
     @cached_property
     def backups(self) -> Contents:
         """This database's complete backups and archive segments."""
-        contents, owner = contents_of(self.book, days=0) or Contents(), owner_of(self.book)
+        contents = contents_of(self.book, days=0) or Contents()
+        owner = owner_of(self.book)
         return Contents(
             [each for each in contents.snapshots if each.complete and each.owner == owner],
             [each for each in contents.segments if each.owner == owner],
@@ -283,10 +286,15 @@ def assess(facts: Facts) -> list[Finding]:
     findings = []
     for each in REQUIREMENTS:
         try:
-            (ok, actual), fix = each.check(facts), each.fix
+            ok, actual = each.check(facts)
+            fix = each.fix
         except SwarmbookError as error:
-            ok, actual, fix = False, f"could not check: {error.what}", error.next or "swarmbook status PARAMS"
-        findings.append(Finding(each.name, each.expected, mask(actual), ok, "" if ok else mask(fix)))
+            ok = False
+            actual = f"could not check: {error.what}"
+            fix = error.next or "swarmbook status PARAMS"
+        findings.append(
+            Finding(name=each.name, expected=each.expected, actual=mask(actual), ok=ok, fix="" if ok else mask(fix))
+        )
     return findings
 
 

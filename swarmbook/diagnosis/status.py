@@ -102,7 +102,9 @@ def parse_node_status(name: str, facts: Facts) -> NodeStatus:
         first, _, rest = "".join(facts.get(fact, ())).strip().partition(" ")
         return first, rest
 
-    (engine, _), (swarm, role), (consul, service) = split_fact("engine"), split_fact("swarm"), split_fact("consul")
+    engine, _ = split_fact("engine")
+    swarm, role = split_fact("swarm")
+    consul, service = split_fact("consul")
     state = SwarmState.read(swarm or "none")
     return NodeStatus(
         name,
@@ -189,15 +191,10 @@ def endpoints(book: Book) -> Table:
     if params.mariadb_port:
         columns.append("mariadb")
         ports.append(params.mariadb_port)
-    rows = [
-        [
-            node.name,
-            node.private_address,
-            str(node.ssh),
-            *("through SSH" if node.tunnelled(port) else str(node.reach(port)) for port in ports),
-        ]
-        for node in book.cluster.nodes
-    ]
+    rows = []
+    for node in book.cluster.nodes:
+        routes = ["through SSH" if node.tunnelled(port) else str(node.reach(port)) for port in ports]
+        rows.append([node.name, node.private_address, str(node.ssh), *routes])
     return Table(columns, rows)
 
 
@@ -209,7 +206,8 @@ def tunnel_command(cluster: Cluster, node: Node, ports: Iterable[int]) -> str:
 
 def connection_instructions(book: Book) -> str:
     """Return the commands with which an operator can reach the cluster's services."""
-    params, folder = book.params, book.cluster.folder
+    params = book.params
+    folder = book.cluster.folder
     node = book.cluster.nodes[0]
     lines = [f'  docker    eval "$(swarmbook env {node.name})" && docker node ls']
     tunnelled = [port for port in (params.consul_https_port, params.mariadb_port) if port and node.tunnelled(port)]

@@ -82,7 +82,11 @@ def _severity(source: str, text: str) -> int:
         return 0
     if _TRANSIENT.search(text):
         return 1
-    return 2 if _SEVERE.search(text) else 1 if _WARNING.search(text) else 0
+    if _SEVERE.search(text):
+        return 2
+    if _WARNING.search(text):
+        return 1
+    return 0
 
 
 def pick_relevant_lines(
