@@ -14,6 +14,7 @@ def build_tar(files: Mapping[str, str | bytes], mode: int = 0o644) -> bytes:
         for path, content in files.items():
             data = content.encode() if isinstance(content, str) else content
             entry = tarfile.TarInfo(path)
-            entry.size, entry.mode = len(data), mode
+            entry.size = len(data)
+            entry.mode = mode
             tar.addfile(entry, io.BytesIO(data))
     return stream.getvalue()

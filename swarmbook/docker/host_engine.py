@@ -74,22 +74,25 @@ def check_engine_available() -> Check:
     """Check whether an engine is running or :func:`ensure_engine` could start one, without starting it."""
     engine = local_engine()
     if engine is not None:
-        actual, ok = "answers", True
+        actual = "answers"
+        ok = True
         engine.close()
     elif docker_host := local_engine_environment().get("DOCKER_HOST"):
-        actual, ok = f"the engine at DOCKER_HOST does not respond: {docker_host}", False
+        actual = f"the engine at DOCKER_HOST does not respond: {docker_host}"
+        ok = False
     elif os.geteuid() != 0:
-        actual, ok = (
-            "not accessible: start Docker, join the docker group, or run as root on Debian or Ubuntu",
-            False,
-        )
+        actual = "not accessible: start Docker, join the docker group, or run as root on Debian or Ubuntu"
+        ok = False
     elif shutil.which("dockerd"):
-        actual, ok = "installed; 01 starts it", True
+        actual = "installed; 01 starts it"
+        ok = True
     elif shutil.which("apt-get"):
-        actual, ok = "not there; 01 installs docker.io and starts it", True
+        actual = "not there; 01 installs docker.io and starts it"
+        ok = True
     else:
-        actual, ok = "not installed, and apt is not available to install it", False
-    return Check("here", "Docker Engine for the machines", "answers, or can be started", actual, ok)
+        actual = "not installed, and apt is not available to install it"
+        ok = False
+    return Check("here", "Docker Engine for the machines", wanted="answers, or can be started", seen=actual, ok=ok)
 
 
 def install_packages(names: list[str], timeout_s: float = 600) -> None:

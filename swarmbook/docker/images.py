@@ -51,16 +51,19 @@ def labelled_images(engine: Engine, label: str) -> list[Image]:
     """List the images that carry a label (``name``, or ``name=value``), the newest first."""
     with engine.request("docker images"):
         entries = engine.client.api.images(filters={"label": label})
-    return [
-        Image(
-            str(entry["Id"]),
-            tuple(tag for tag in entry.get("RepoTags") or () if tag != "<none>:<none>"),
-            int(entry.get("Created") or 0),
-            int(entry.get("Size") or 0),
-            labels(entry.get("Labels")),
+    images = []
+    for entry in entries:
+        tags = tuple(tag for tag in entry.get("RepoTags") or () if tag != "<none>:<none>")
+        images.append(
+            Image(
+                id=str(entry["Id"]),
+                tags=tags,
+                created=int(entry.get("Created") or 0),
+                size=int(entry.get("Size") or 0),
+                labels=labels(entry.get("Labels")),
+            )
         )
-        for entry in entries
-    ]
+    return images
 
 
 def remove_image(engine: Engine, name: str) -> None:

@@ -14,7 +14,8 @@ from swarmbook.ssh.probe import address, container_id, line, name, node_id, numb
 _TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
 #: Limits on the number and length of labels, because an image can set arbitrary labels. swarmbook's own labels are far
 #: below these limits.
-_MAX_LABELS, _MAX_LABEL_LENGTH = 1000, 16 << 10
+_MAX_LABELS = 1000
+_MAX_LABEL_LENGTH = 16 << 10
 
 
 def labels(data: Mapping[str, Any] | None) -> dict[str, str]:
@@ -116,18 +117,19 @@ class SwarmNode:
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> SwarmNode:
         """Parse a node from ``docker node inspect`` or the engine's API."""
-        status, spec = entry.get("ManagerStatus") or {}, entry["Spec"]
+        status = entry.get("ManagerStatus") or {}
+        spec = entry["Spec"]
         description = entry.get("Description") or {}  # a joining node has no description yet
         hostname = str(description.get("Hostname") or "")
         return cls(
-            node_id(entry["ID"]),
-            name(hostname) if hostname else "",
-            Role(spec["Role"]),
-            word(str((entry.get("Status") or {}).get("State") or "unknown")),
-            word(str(spec.get("Availability") or "")),
-            "leader" if status.get("Leader") else word(str(status.get("Reachability") or "")),
-            word(str((description.get("Engine") or {}).get("EngineVersion") or "")),
-            labels(spec.get("Labels")),
+            id=node_id(entry["ID"]),
+            hostname=name(hostname) if hostname else "",
+            role=Role(spec["Role"]),
+            state=word(str((entry.get("Status") or {}).get("State") or "unknown")),
+            availability=word(str(spec.get("Availability") or "")),
+            manager="leader" if status.get("Leader") else word(str(status.get("Reachability") or "")),
+            engine=word(str((description.get("Engine") or {}).get("EngineVersion") or "")),
+            labels=labels(spec.get("Labels")),
         )
 
     @property
@@ -160,7 +162,8 @@ class Service:
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Service:
         """Parse a service from the engine's API."""
-        spec, before = entry["Spec"], entry.get("PreviousSpec") or {}
+        spec = entry["Spec"]
+        before = entry.get("PreviousSpec") or {}
         return cls(
             id=node_id(str(entry["ID"])),
             name=name(str(spec["Name"])),
@@ -195,7 +198,8 @@ class Task:
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Task:
         """Parse a task from the engine's API."""
-        status, node = entry["Status"], str(entry.get("NodeID") or "")
+        status = entry["Status"]
+        node = str(entry.get("NodeID") or "")
         container_status = status.get("ContainerStatus") or {}
         container = str(container_status.get("ContainerID") or "")
         return cls(
@@ -223,7 +227,8 @@ class JoinTokens:
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> JoinTokens:
         """Parse the tokens from the swarm's description. An error message never includes them."""
-        manager, worker = str(data["JoinTokens"]["Manager"]), str(data["JoinTokens"]["Worker"])
+        manager = str(data["JoinTokens"]["Manager"])
+        worker = str(data["JoinTokens"]["Worker"])
         if not (_TOKEN.fullmatch(manager) and _TOKEN.fullmatch(worker)):
             raise ValueError("invalid join tokens")
         return cls(manager, worker)
