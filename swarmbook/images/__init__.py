@@ -91,12 +91,12 @@ def _context(name: str) -> dict[str, bytes]:
     if name == "galera":
         folders["agent/"] = files("swarmbook.agent")
     modules = [f"{module}.py" for module in _SCHEDULER] if name == "backup" else []
-    return {f"swarmbook/{module}": files("swarmbook").joinpath(module).read_bytes() for module in modules} | {
-        prefix + entry.name: entry.read_bytes()
-        for prefix, folder in folders.items()
-        for entry in sorted(folder.iterdir(), key=lambda e: e.name)
-        if entry.is_file()
-    }
+    context = {f"swarmbook/{module}": files("swarmbook").joinpath(module).read_bytes() for module in modules}
+    for prefix, folder in folders.items():
+        for entry in sorted(folder.iterdir(), key=lambda entry: entry.name):
+            if entry.is_file():
+                context[prefix + entry.name] = entry.read_bytes()
+    return context
 
 
 def has_verified_image(engine: Engine, tag: str) -> bool:
@@ -182,10 +182,23 @@ def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -
             report(f"docker build -t {recipe.tag}: {line}")
 
         _build(
-            engine, recipe, temporary_tag, {"BASE": base.reference, **arguments}, dockerfile, labels, show, fresh=fresh
+            engine,
+            recipe,
+            tag=temporary_tag,
+            arguments={"BASE": base.reference, **arguments},
+            dockerfile=dockerfile,
+            labels=labels,
+            report=show,
+            fresh=fresh,
         )
         # Store the package list in a label, which is transferred with the image and adds no layer.
-        _label(engine, temporary_tag, {PACKAGES: read_contents(engine, temporary_tag)}, show, recipe.architecture)
+        _label(
+            engine,
+            tag=temporary_tag,
+            labels={PACKAGES: read_contents(engine, temporary_tag)},
+            report=show,
+            architecture=recipe.architecture,
+        )
     tag = f"{recipe.tag}-{engine.image_layers_hash(temporary_tag)[:_DIGITS]}"
     tag_image(engine, temporary_tag, tag)
     untag_image(engine, temporary_tag)

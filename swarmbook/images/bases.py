@@ -117,4 +117,4 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> 
                 # Without uidmap, an unprivileged mmdebstrap cannot create files owned by root.
                 else "to build without root: apt-get install uidmap; or run once as root: swarmbook images PARAMS --refresh",
             )
-        import_image(engine, tar, tag, f"{LABEL}=base", architecture)
+        import_image(engine, archive=tar, tag=tag, label=f"{LABEL}=base", architecture=architecture)

@@ -91,5 +91,7 @@ def image_sbom(tag: str, content: str, labels: Mapping[str, str]) -> str:
         return ""
     name, _, version = tag.rpartition(":")
     components = [Component.from_purl(purl) for purl in decode_packages(label)]
-    subject = Subject("container", name, version, content, {"base": labels.get(BASE, "")})
+    subject = Subject(
+        kind="container", name=name, version=version, sha256=content, properties={"base": labels.get(BASE, "")}
+    )
     return json.dumps(cyclonedx(subject, components), indent=1) + "\n"
