@@ -31,7 +31,9 @@ class Session:
     """A SQL session that stays open between statements."""
 
     def __init__(self, book: Book, node: str, cursor: Any) -> None:
-        self.node, self._book, self._cursor = node, book, cursor
+        self.node = node
+        self._book = book
+        self._cursor = cursor
 
     def attempt(self, statement: str, *, quiet: bool = False) -> str:
         """Run a statement. Return the last column of its first row, ``OK``, or the server's error."""
@@ -47,7 +49,9 @@ class Session:
         if not quiet:
             command = sh("mariadb --execute=@{statement}", statement=statement)
             failed = int(result.startswith("ERROR"))
-            self._book.transcript.record(self.node, command, failed, time.monotonic() - began, result)
+            self._book.transcript.record(
+                self.node, command, exit=failed, seconds=time.monotonic() - began, output=result
+            )
         return result
 
     def run(self, statement: str, *, quiet: bool = False) -> str:
@@ -74,7 +78,8 @@ class ExperimentLab:
     """
 
     def __init__(self, book: Book) -> None:
-        self.book, self.nodes = book, list(book.params.members())
+        self.book = book
+        self.nodes = list(book.params.members())
         healthy, states_text = self._health()
         if not healthy:
             raise OutOfOrder(
@@ -125,14 +130,19 @@ class ExperimentLab:
     @contextlib.contextmanager
     def session(self, node: str) -> Iterator[Session]:
         """Open a session as root, which can write on a read-only member too."""
-        host, timeout_s = self.book.fleet[node], self.book.params.wait_timeout
+        host = self.book.fleet[node]
+        timeout_s = self.book.params.wait_timeout
         containers = host.ask(running_containers_probe(service_name(self.book.params, node)), quiet=True)
         if not containers:
             raise WorldError(f"the member on {node} is not running", where=node, next=_REPAIR_COMMAND)
         connection = pymysql.connect(
-            user="root", autocommit=True, ssl_disabled=True, defer_connect=True,
-            read_timeout=timeout_s, write_timeout=timeout_s,
-        )  # fmt: skip
+            user="root",
+            autocommit=True,
+            ssl_disabled=True,
+            defer_connect=True,
+            read_timeout=timeout_s,
+            write_timeout=timeout_s,
+        )
         with (
             translate_errors("a SQL session failed", where=node, next="swarmbook status PARAMS"),
             host.stream("docker", "exec", "-i", containers[0], "socat", "-", f"UNIX-CONNECT:{SOCKET}") as stream,
@@ -157,7 +167,8 @@ class ExperimentLab:
     @contextlib.contextmanager
     def isolated_target(self) -> Iterator[None]:
         """Drop the overlay network's packets to and from ``target``."""
-        host, undo = self.book.fleet[self.target], sh(_DROP_VXLAN_RULES, verb="-D")
+        host = self.book.fleet[self.target]
+        undo = sh(_DROP_VXLAN_RULES, verb="-D")
         # If this process is killed, the stream closes and the node removes the rules itself.
         with host.stream("sh", "-c", sh("cat >/dev/null\n@!{undo} 2>/dev/null", undo=undo)):
             try:
@@ -169,7 +180,8 @@ class ExperimentLab:
     @contextlib.contextmanager
     def stopped_target(self, *, empty: bool) -> Iterator[None]:
         """Stop ``target``, and start it again afterwards. With ``empty``, delete its data directory."""
-        book, service = self.book, service_name(self.book.params, self.target)
+        book = self.book
+        service = service_name(self.book.params, self.target)
 
         def scale(replicas: int) -> None:
             book.run(sh("docker service scale --detach @{to}", to=f"{service}={replicas}"), book.params.nodes[0])

@@ -49,7 +49,15 @@ def _paragraph(book: Book, attempt: Attempt, text: str) -> str:
 
 def _new_lab(book: Book, name: str | None, seed: int | None) -> Lab:
     lab = Lab(
-        book, Attempt.new(name, seed, book.params.members(), 0, time.time(), solved_challenges(book.cluster.folder))
+        book,
+        Attempt.new(
+            name,
+            seed,
+            members=book.params.members(),
+            mtu=0,
+            now=time.time(),
+            completed=solved_challenges(book.cluster.folder),
+        ),
     )
     lab.attempt.mtu = max(int(lab.run(node, "cat /sys/class/net/eth0/mtu")) for node in lab.attempt.nodes)
     return lab
@@ -155,7 +163,8 @@ def reset(params: Params, say: Callable[[str], None], *, yes: bool = False) -> i
     """
     require_lab(params)
     with Book("", params) as book:
-        folder, code = book.cluster.folder, 0
+        folder = book.cluster.folder
+        code = 0
         running = {machine.name for machine in machines_of(book).all() if machine.state is MachineState.RUNNING}
     if not running >= set(params.nodes) and (code := functions.run(params, last=PhaseId.POST_PROVISION).exit_code):
         return code
@@ -182,7 +191,8 @@ def _repair(book: Book, params: Params, say: Callable[[str], None], yes: bool) -
     lab = _new_lab(book, None, 0)
     with contextlib.suppress(WorldError):  # a damaged challenge file must not prevent a reset
         if earlier := Attempt.load(book.cluster.folder):
-            lab.attempt.mtu, lab.attempt.created = earlier.mtu, earlier.created
+            lab.attempt.mtu = earlier.mtu
+            lab.attempt.created = earlier.created
     with book.cluster.lock("challenge"):
         lab.perform(reset_steps("machines"))
     members = collect_states(book)

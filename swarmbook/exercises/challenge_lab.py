@@ -75,7 +75,9 @@ class Lab:
 
     def __init__(self, book: Book, attempt: Attempt) -> None:
         require_lab(book.params)
-        self.book, self.attempt, self._params = book, attempt, book.params
+        self.book = book
+        self.attempt = attempt
+        self._params = book.params
         self._machines = machines_of(book)
         if not {node.id for node in book.nodes} <= {machine.id for machine in self._machines.all()}:
             raise OutOfOrder(
@@ -149,7 +151,8 @@ class Lab:
 
     def place_orders(self) -> None:
         """Commit a batch of orders as the application, and add each acknowledged order to the journal."""
-        orders, connectors = self.attempt.orders, member_connectors(self.book)
+        orders = self.attempt.orders
+        connectors = member_connectors(self.book)
         batch = len(orders) // _BATCH_SIZE + 1
 
         def placed() -> tuple[bool, str]:
@@ -173,7 +176,8 @@ class Lab:
 
     def expire_certificate(self) -> None:
         """Replace a member's server certificate and key with an expired pair."""
-        book, node = self.book, self.attempt.nodes[0]
+        book = self.book
+        node = self.attempt.nodes[0]
         names = certificate_names(self._params, book.node(node), book.nodes)
         authority = book.authority(Purpose.DATABASE)
         leaf = authority.sign(member_name(self._params, node), names, KeyUsage.SERVER, timedelta(minutes=-1))
@@ -190,7 +194,10 @@ class Lab:
         nodes = self._params.members()
         peers = [f"{node}={self.book.node(node).private_address}" for node in nodes]
         outputs = fan_out(lambda node: self.try_script(node, _NODE_PROBE, *peers)[1], {node: node for node in nodes})
-        return [check for node in nodes for check in node_checks(node, outputs[node], len(nodes), self.attempt.mtu)]
+        checks: list[Check] = []
+        for node in nodes:
+            checks += node_checks(node, outputs[node], len(nodes), self.attempt.mtu)
+        return checks
 
     def service_checks(self) -> list[Check]:
         """Check the nodes, and the application's access to each healthy member."""
@@ -199,11 +206,19 @@ class Lab:
             connectors = member_connectors(self.book)
             results = fan_out(_try_application, {node: connectors[node] for node in healthy})
             checks += [
-                Check(node, "application access", "reads or commits", result, result in ("reads", "commits"))
+                Check(
+                    node,
+                    "application access",
+                    wanted="reads or commits",
+                    seen=result,
+                    ok=result in ("reads", "commits"),
+                )
                 for node, result in results.items()
             ]
             writers = sum(result == "commits" for result in results.values())
-            checks.append(Check("cluster", "members that accept orders", "at least 1", str(writers), writers > 0))
+            checks.append(
+                Check("cluster", "members that accept orders", wanted="at least 1", seen=str(writers), ok=writers > 0)
+            )
         return checks
 
     def order_ids_by_member(self, service: Sequence[Check]) -> list[set[str]]:

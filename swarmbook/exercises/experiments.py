@@ -115,11 +115,13 @@ def _run_statements(*steps: tuple[str, Session, str]) -> Table:
     return Table(["session", "statement", "result"], rows)
 
 
-@_experiment({
-    "a": "Row locks are local to a member, so updating first gives A no priority. The order of the commits decides.",
-    "b": "B's changes are replicated first, so B passes certification. A changed the same row, and gets error 1213.",
-    "both": "Both commits would overwrite each other's update. Certification detects the common row and rejects one.",
-})  # fmt: skip
+@_experiment(
+    {
+        "a": "Row locks are local to a member, so updating first gives A no priority. The order of the commits decides.",
+        "b": "B's changes are replicated first, so B passes certification. A changed the same row, and gets error 1213.",
+        "both": "Both commits would overwrite each other's update. Certification detects the common row and rejects one.",
+    }
+)
 def conflict(lab: ExperimentLab) -> tuple[str, Table]:
     """Update one row on two members at once."""
     with lab.session(lab.writer) as a, lab.session(lab.target) as b:
@@ -155,11 +157,13 @@ def _read_after_write(lab: ExperimentLab, setting: str) -> tuple[str, Table]:
     return "old" if balance == "100" else "new", Table(["session", "statement", "result"], rows)
 
 
-@_experiment({
-    "old": "A commit waits until the members have received the changes, but not until they have applied them.",
-    "new": "The member has received the commit, but has not applied it. By default, a read does not wait for that.",
-    "error": "A member that lags slightly is still Synced, and answers from the data that it has.",
-})  # fmt: skip
+@_experiment(
+    {
+        "old": "A commit waits until the members have received the changes, but not until they have applied them.",
+        "new": "The member has received the commit, but has not applied it. By default, a read does not wait for that.",
+        "error": "A member that lags slightly is still Synced, and answers from the data that it has.",
+    }
+)
 def stale_read(lab: ExperimentLab) -> tuple[str, Table]:
     """Read on a lagging member, with the default settings."""
     return _read_after_write(lab, "")
@@ -187,14 +191,17 @@ def fresh_read(book: Book, setting: str) -> None:
     _record_check(book, equal("cluster", "balance that B read", "new", observed), advice)
 
 
-@_experiment({
-    "nothing": "A member without a quorum cannot know whether its data is current, so it refuses reads and writes.",
-    "reads": "The majority keeps committing, so the member's data is out of date. It refuses reads unless wsrep_dirty_reads is ON.",
-    "everything": "Writes on both sides would create two histories that cannot be merged. Only the majority continues.",
-})  # fmt: skip
+@_experiment(
+    {
+        "nothing": "A member without a quorum cannot know whether its data is current, so it refuses reads and writes.",
+        "reads": "The majority keeps committing, so the member's data is out of date. It refuses reads unless wsrep_dirty_reads is ON.",
+        "everything": "Writes on both sides would create two histories that cannot be merged. Only the majority continues.",
+    }
+)
 def quorum(lab: ExperimentLab) -> tuple[str, Table]:
     """Cut one member off from the others, and query both sides."""
-    began, count = time.monotonic(), len(lab.nodes)
+    began = time.monotonic()
+    count = len(lab.nodes)
     sizes: dict[str, Points] = {lab.writer: [], lab.target: []}
 
     def reach(majority: str, minority: str) -> tuple[bool, str]:
@@ -223,14 +230,19 @@ def quorum(lab: ExperimentLab) -> tuple[str, Table]:
     lab.wait("the member has rejoined", lambda: reach(unsplit, unsplit))
     _plot(sizes, "wsrep_cluster_size on each side of the partition")
     reads, writes = (not result.startswith("ERROR") for _, _, result in table.rows[2:4])
-    return "everything" if writes else "reads" if reads else "nothing", table
+    if writes:
+        return "everything", table
+    if reads:
+        return "reads", table
+    return "nothing", table
 
 
 def _rejoin(lab: ExperimentLab, *, empty: bool) -> tuple[str, Points]:
     """Restart a member that has missed 1,000 rows. Return the transfer method and the MiB received over time."""
     with lab.stopped_target(empty=empty):
         _add_rows(lab, 1000)
-    began, received = time.monotonic(), [(0.0, 0.0)]
+    began = time.monotonic()
+    received = [(0.0, 0.0)]
 
     def synced() -> tuple[bool, str]:
         state = lab.status(lab.target).get("wsrep_local_state_comment", "starting")
@@ -248,10 +260,12 @@ def _add_rows(lab: ExperimentLab, count: int) -> None:
     lab.book.sql(f"INSERT INTO {DATABASE}.log (note) SELECT REPEAT('x', 200) FROM {DATABASE}.seq_1_to_{count}")
 
 
-@_experiment({
-    "ist": "The donor still has the missed transactions in its cache (gcache), so it sends only those.",
-    "sst": "An SST is needed only if the joiner has no usable data, or the donor's cache no longer holds the missed transactions.",
-})  # fmt: skip
+@_experiment(
+    {
+        "ist": "The donor still has the missed transactions in its cache (gcache), so it sends only those.",
+        "sst": "An SST is needed only if the joiner has no usable data, or the donor's cache no longer holds the missed transactions.",
+    }
+)
 def state_transfer(lab: ExperimentLab) -> tuple[str, Table]:
     """Restart a member once with its data, and once without."""
     _add_rows(lab, 50_000)
@@ -262,14 +276,17 @@ def state_transfer(lab: ExperimentLab) -> tuple[str, Table]:
     return runs["data kept"][0].lower(), Table(["restart", "transfer", "MiB received", "seconds until Synced"], rows)
 
 
-@_experiment({
-    "pause": "When its receive queue exceeds the limit (gcs.fc_limit), the slow member pauses commits on all members.",
-    "continue": "The slow member would fall behind without limit. Galera pauses the writers instead, which is called flow control.",
-    "evict": "Galera evicts only members that stop responding on the network. This member responds, but applies slowly.",
-})  # fmt: skip
+@_experiment(
+    {
+        "pause": "When its receive queue exceeds the limit (gcs.fc_limit), the slow member pauses commits on all members.",
+        "continue": "The slow member would fall behind without limit. Galera pauses the writers instead, which is called flow control.",
+        "evict": "Galera evicts only members that stop responding on the network. This member responds, but applies slowly.",
+    }
+)
 def flow_control(lab: ExperimentLab) -> tuple[str, Table]:
     """Commit at a steady rate while one member stops applying."""
-    began, stop = time.monotonic(), threading.Event()
+    began = time.monotonic()
+    stop = threading.Event()
     commits: list[float] = []
     total: Points = []
     queue: Points = []
@@ -289,7 +306,8 @@ def flow_control(lab: ExperimentLab) -> tuple[str, Table]:
             return int(queue[-1][1])
 
         def stage(name: str) -> None:
-            start, before = time.monotonic(), len(commits)
+            start = time.monotonic()
+            before = len(commits)
             while time.monotonic() - start < _STAGE_S:
                 time.sleep(_SAMPLE_S)
                 sample()
@@ -319,4 +337,8 @@ def flow_control(lab: ExperimentLab) -> tuple[str, Table]:
     _plot({"commits": total}, f"Total commits on {lab.writer}")
     _plot({"queue": queue}, f"wsrep_local_recv_queue on {lab.target}")
     table = Table(["stage", "commits per second", "receive queue", "pause requests sent"], rows)
-    return "evict" if evicted else "pause" if paused else "continue", table
+    if evicted:
+        return "evict", table
+    if paused:
+        return "pause", table
+    return "continue", table

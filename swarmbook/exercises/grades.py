@@ -25,7 +25,8 @@ from swarmbook.record.mismatch import EXIT_UNTRUSTED
 from swarmbook.record.reader import read_record
 
 _COLUMNS = ["learner", "exercise", "result", "time", "hints", "commits lost", "record"]
-_SOLVED, _SOLVED_AFTER_DEBRIEF = "solved", "solved after the debrief"
+_SOLVED = "solved"
+_SOLVED_AFTER_DEBRIEF = "solved after the debrief"
 
 
 def grades(folder: Path, allowed_signers: str | None = None) -> tuple[Table, list[str]]:
@@ -49,11 +50,13 @@ def grades(folder: Path, allowed_signers: str | None = None) -> tuple[Table, lis
             wanted="one subfolder per learner, with a copy of that learner's runs directory",
             next="copy the records there, then: swarmbook grades FOLDER",
         )
-    rejected, accepted = [], []
+    rejected = []
+    accepted = []
     for run in runs:
         report = audit(run, home(), allowed_signers)
         if report.exit_code in (0, EXIT_UNTRUSTED):
-            record, parents = read_record(run), run.relative_to(folder).parts[:-1]
+            record = read_record(run)
+            parents = run.relative_to(folder).parts[:-1]
             trust = "signer not verified" if report.exit_code else "trusted"
             accepted.append((record, parents[0] if parents else record.operator, trust))
         else:

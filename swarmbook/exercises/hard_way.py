@@ -224,7 +224,7 @@ def _overlay_findings(book: Book, nodes: list[str]) -> Iterator[Finding]:
     yield equal(first, "attachable", "true", attachable), f"Only services can use this network. {again} --attachable."
     for node, ids in _outputs_by_node(book, "docker ps -q --filter network=backend", nodes).items():
         yield (
-            Check(node, "containers on backend", "1 or more", str(len(ids.split())), bool(ids)),
+            Check(node, "containers on backend", wanted="1 or more", seen=str(len(ids.split())), ok=bool(ids)),
             f"On {node}, start a container that is attached to backend and keeps running.",
         )
 
@@ -234,28 +234,32 @@ def bootstrap(book: Book) -> CheckTable:
     """Check that ``db1`` is a Synced member of a primary component."""
     node = _nodes(book)[0]
     cause = "Without --wsrep-new-cluster, the first member waits for other members and then exits."
-    return _check_table("bootstrap", _member_findings(book, node, "db1", _wsrep_status(book, node, "db1"), cause))
+    return _check_table(
+        "bootstrap", _member_findings(book, node, name="db1", status=_wsrep_status(book, node, "db1"), cause=cause)
+    )
 
 
 @look(hosts=2)
 def join(book: Book) -> CheckTable:
     """Check that ``db2`` is a Synced member of the same cluster as ``db1``."""
     first, second, _ = _nodes(book)
-    donor, joiner = _wsrep_status(book, first, "db1"), _wsrep_status(book, second, "db2")
+    donor = _wsrep_status(book, first, "db1")
+    joiner = _wsrep_status(book, second, "db2")
     cause = "A joiner exits if it reaches no member in wsrep_cluster_address, or if the state transfer fails."
     findings = [
-        *_member_findings(book, first, "db1", donor, "Complete the previous task first."),
-        *_member_findings(book, second, "db2", joiner, cause),
+        *_member_findings(book, node=first, name="db1", status=donor, cause="Complete the previous task first."),
+        *_member_findings(book, node=second, name="db2", status=joiner, cause=cause),
     ]
     if all(check.ok for check, _ in findings):
-        uuid, size = "wsrep_cluster_state_uuid", "wsrep_cluster_size"
+        uuid = "wsrep_cluster_state_uuid"
+        size = "wsrep_cluster_size"
         split = (
             "db2 has bootstrapped a second cluster, which can never merge with the first. "
             f'Run hard_way.discard(book, "{second}"), and start db2 without --wsrep-new-cluster or an empty gcomm://.'
         )
         findings += [
             (equal(second, uuid, donor[uuid], joiner[uuid]), split),
-            (Check(second, size, "2 or more", joiner[size], joiner[size] not in ("0", "1")), split),
+            (Check(second, size, wanted="2 or more", seen=joiner[size], ok=joiner[size] not in ("0", "1")), split),
         ]
     return _check_table("join", findings)
 

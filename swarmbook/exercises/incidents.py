@@ -23,8 +23,12 @@ from swarmbook.model.checks import Check
 from swarmbook.params import Params
 
 #: The names of the checks in a challenge's result. `swarmbook grades` looks them up in run records.
-CHALLENGE, SERVICE_RESTORED, TIME, HINTS = "challenge", "service is back", "time taken", "hints used"
-COMMITS_LOST, DEBRIEF_READ = "acknowledged commits lost", "debrief read first"
+CHALLENGE = "challenge"
+SERVICE_RESTORED = "service is back"
+TIME = "time taken"
+HINTS = "hints used"
+COMMITS_LOST = "acknowledged commits lost"
+DEBRIEF_READ = "debrief read first"
 MEMBER_CHECK = "Galera member"
 _SOLVED_FILE = "challenges-solved"
 _ATTEMPT_FILE = "challenge.json"
@@ -131,7 +135,9 @@ class Attempt:
         if name is None:
             seed = unsolved_seed(random.randrange(1_000_000), completed) if seed is None else seed
             name = challenge_for_seed(seed)
-        return cls(name, seed, random.Random(seed).sample(list(members), len(members)), mtu, now)
+        return cls(
+            name=name, seed=seed, nodes=random.Random(seed).sample(list(members), len(members)), mtu=mtu, created=now
+        )
 
     @classmethod
     def load(cls, folder: Path) -> Attempt | None:
@@ -201,29 +207,35 @@ class Attempt:
 
     def commands(self, steps: Steps, params: Params) -> list[tuple[str, str]]:
         """Return the host and the script of each ``run`` step."""
-        return [
-            (host, self.fill_placeholders(step["run"], params, host))
-            for step in steps
-            for host in self.hosts(step["at"], params)
-        ]
+        commands = []
+        for step in steps:
+            for host in self.hosts(step["at"], params):
+                commands.append((host, self.fill_placeholders(step["run"], params, host)))
+        return commands
 
 
 def node_checks(node: str, output: str, members: int, mtu: int) -> list[Check]:
     """Check a node from its probe's output, which has one ``NAME VALUE`` pair per line."""
     facts = dict(re.findall(r"^(\w+)[ \t]+(.*\S)", output, re.MULTILINE))
     if "free_mb" not in facts:
-        return [Check(node, MEMBER_CHECK, "running", "the node does not respond, or has no data folder", False)]
+        return [
+            Check(
+                node, MEMBER_CHECK, wanted="running", seen="the node does not respond, or has no data folder", ok=False
+            )
+        ]
     state = "its server is not running, or does not respond"
     if "wsrep_cluster_status" in facts:
         state = ", ".join(facts.get(f"wsrep_{name}", "?") for name in ("local_state_comment", "cluster_status"))
         state += f", cluster size {facts.get('wsrep_cluster_size')}"
-    healthy, free, dropped = f"Synced, Primary, cluster size {members}", facts["free_mb"], facts.get("dropped")
+    healthy = f"Synced, Primary, cluster size {members}"
+    free = facts["free_mb"]
+    dropped = facts.get("dropped")
     enough = free.isdecimal() and int(free) >= _MIN_FREE_MB
     lost = f"lost on the way to {dropped}" if dropped else "delivered"
     return [
-        Check(node, MEMBER_CHECK, healthy, state, state == healthy),
-        Check(node, "free disk space", f"at least {_MIN_FREE_MB} MiB", f"{free} MiB", enough),
-        Check(node, f"packets of {mtu} bytes", "delivered", lost, not dropped),
+        Check(node, MEMBER_CHECK, wanted=healthy, seen=state, ok=state == healthy),
+        Check(node, "free disk space", wanted=f"at least {_MIN_FREE_MB} MiB", seen=f"{free} MiB", ok=enough),
+        Check(node, f"packets of {mtu} bytes", wanted="delivered", seen=lost, ok=not dropped),
     ]
 
 
@@ -239,15 +251,18 @@ def result_checks(
     """
     back = bool(service) and all(check.ok for check in service)
     lost = sum(any(order not in ids for ids in found) for order in attempt.orders)
-    intact, total = bool(found) and not lost, len(attempt.orders)
+    intact = bool(found) and not lost
+    total = len(attempt.orders)
     if back and intact and not attempt.solved:
         attempt.solved = now
     minutes, seconds = divmod(max(0, round((attempt.solved or now) - attempt.started)), 60)
     return [
-        Check("result", CHALLENGE, "-", attempt.label, True),
-        Check("result", SERVICE_RESTORED, "yes", "yes" if back else "no", back),
-        Check("result", COMMITS_LOST, f"0 of {total}", f"{lost} of {total}" if found else "unknown", intact),
-        Check("result", TIME, "-", f"{minutes} min {seconds} s", True),
-        Check("result", HINTS, "-", f"{attempt.hints} of {len(attempt.incident.hints)}", True),
-        Check("result", DEBRIEF_READ, "-", "yes" if attempt.spoiled else "no", True),
+        Check("result", CHALLENGE, wanted="-", seen=attempt.label, ok=True),
+        Check("result", SERVICE_RESTORED, wanted="yes", seen="yes" if back else "no", ok=back),
+        Check(
+            "result", COMMITS_LOST, wanted=f"0 of {total}", seen=f"{lost} of {total}" if found else "unknown", ok=intact
+        ),
+        Check("result", TIME, wanted="-", seen=f"{minutes} min {seconds} s", ok=True),
+        Check("result", HINTS, wanted="-", seen=f"{attempt.hints} of {len(attempt.incident.hints)}", ok=True),
+        Check("result", DEBRIEF_READ, wanted="-", seen="yes" if attempt.spoiled else "no", ok=True),
     ]

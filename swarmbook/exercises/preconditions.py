@@ -16,7 +16,8 @@ def require_lab(book: Book) -> None:
         UsageError: The cluster is not such a lab.
         ChangeRefused: The notebook is being planned or verified.
     """
-    params, provider = book.params, str(book.params.provider)
+    params = book.params
+    provider = str(book.params.provider)
     # Without a parameter file the provider defaults to lab, so read the real provider from the inventory.
     if provider == "lab" and book.cluster.nodes:
         provider = json.loads(book.cluster.file.read_text("utf-8")).get("provider")
