@@ -15,7 +15,9 @@ INITIAL_BALANCE = 1000
 TOTAL_BALANCE = ACCOUNT_COUNT * INITIAL_BALANCE
 #: The table comment that marks the workload's tables. Only tables with this comment are dropped.
 TABLE_COMMENT = "made by swarmbook use"
-_ACCOUNT_TABLE, _TRANSFER_TABLE = TABLES = "swarmbook_use_account", "swarmbook_use_transfer"
+_ACCOUNT_TABLE = "swarmbook_use_account"
+_TRANSFER_TABLE = "swarmbook_use_transfer"
+TABLES = (_ACCOUNT_TABLE, _TRANSFER_TABLE)
 
 
 @dataclass(frozen=True)

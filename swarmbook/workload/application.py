@@ -36,7 +36,10 @@ class Application:
     def __init__(
         self, writing: Sequence[Connector], reading: Sequence[Connector], folder: Path, connections: int
     ) -> None:
-        self._writing, self._reading, self._folder, self._connections = writing, reading, folder, connections
+        self._writing = writing
+        self._reading = reading
+        self._folder = folder
+        self._connections = connections
         self._stop_event = threading.Event()
         self._tally = Tally()
         self._threads: list[threading.Thread] = []
@@ -59,9 +62,17 @@ class Application:
         for number in range(1, self._connections + 1):
             client = Client(self._writing, number, self._stop_event, self._tally.record_connection)
             journal = JournalWriter(journal_path(self._folder, number), number)
-            workers.append(Writer(number, client, journal, self._tally, _TRANSFER_INTERVAL_S))
+            workers.append(
+                Writer(number=number, client=client, journal=journal, tally=self._tally, every_s=_TRANSFER_INTERVAL_S)
+            )
         for number in range(max(2, self._connections // 2)):
-            client = Client(self._reading, number, self._stop_event, lambda member: None, SESSION_SETUP)
+            client = Client(
+                connectors=self._reading,
+                first=number,
+                stop_event=self._stop_event,
+                on_connect=lambda member: None,
+                settings=SESSION_SETUP,
+            )
             workers.append(Reader(client, self._tally, _READ_INTERVAL_S))
         self._ready = threading.Barrier(len(workers) + 1, self._tally.restart_clock)
         self._threads = [threading.Thread(target=self._run_worker, args=(worker,), daemon=True) for worker in workers]

@@ -20,7 +20,11 @@ from swarmbook.workload.accounts import Transfer
 
 #: Each line stores the hash of the previous line. The first line stores this value instead.
 INITIAL_HASH = "0" * 64
-_BEGUN, _ACKNOWLEDGED, _UNDONE, _UNKNOWN, _END = "begun", "acknowledged", "undone", "unknown", "end"
+_BEGUN = "begun"
+_ACKNOWLEDGED = "acknowledged"
+_UNDONE = "undone"
+_UNKNOWN = "unknown"
+_END = "end"
 
 
 def journal_path(folder: Path, writer: int) -> Path:
@@ -56,7 +60,8 @@ class JournalWriter:
 
     def __init__(self, path: Path, writer: int) -> None:
         self._file = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_EXCL, 0o644)
-        self._previous_hash, self._writer = INITIAL_HASH, writer
+        self._previous_hash = INITIAL_HASH
+        self._writer = writer
 
     def record_begin(self, number: int, transfer: Transfer) -> None:
         """Record that a transfer's COMMIT is about to be sent."""
@@ -99,7 +104,9 @@ def parse_journal(data: bytes, where: str) -> Journal:
         WorldError: A line was modified, removed or added. The error names the file ``where``.
     """
     lines = data.split(b"\n")[:-1]
-    previous_hash, writer, ended = INITIAL_HASH, 0, False
+    previous_hash = INITIAL_HASH
+    writer = 0
+    ended = False
     begun: dict[int, list[Transfer]] = defaultdict(list)
     by_kind: dict[str, set[int]] = defaultdict(set)
     for line_number, line in enumerate(lines, 1):
@@ -107,7 +114,8 @@ def parse_journal(data: bytes, where: str) -> Journal:
             event = json.loads(line)
             if _encode_line(event) != line or event["before"] != previous_hash or ended:
                 raise ValueError("the line was modified, or does not follow the previous line")
-            kind, writer = str(event["what"]), int(event["writer"])
+            kind = str(event["what"])
+            writer = int(event["writer"])
             if kind == _BEGUN:
                 begun[int(event["number"])].append(Transfer(event["source"], event["target"], event["amount"]))
             elif kind != _END:
@@ -123,11 +131,11 @@ def parse_journal(data: bytes, where: str) -> Journal:
             ) from None
         previous_hash = hashlib.sha256(line).hexdigest()
     return Journal(
-        writer,
-        {number: tuple(attempts) for number, attempts in begun.items()},
-        frozenset(by_kind[_ACKNOWLEDGED]),
-        frozenset(by_kind[_UNDONE]),
-        ended,
+        writer=writer,
+        begun={number: tuple(attempts) for number, attempts in begun.items()},
+        acknowledged=frozenset(by_kind[_ACKNOWLEDGED]),
+        undone=frozenset(by_kind[_UNDONE]),
+        ended=ended,
     )
 
 

@@ -55,10 +55,9 @@ class Verdict:
 def compare_with_journals(journals: Sequence[Journal], bank: Bank) -> Verdict:
     """Compare all writers' journals with one member's data, which must be read after the last writer has ended."""
     sent = {(j.writer, number): attempts for j in journals for number, attempts in j.begun.items()}
-    acknowledged, undone, unknown = (
-        {(j.writer, number) for j in journals for number in getattr(j, kind)}
-        for kind in ("acknowledged", "undone", "unknown")
-    )
+    acknowledged = {(journal.writer, number) for journal in journals for number in journal.acknowledged}
+    undone = {(journal.writer, number) for journal in journals for number in journal.undone}
+    unknown = {(journal.writer, number) for journal in journals for number in journal.unknown}
     count = Counter((writer, number) for writer, number, _ in bank.transfers)
     unexpected = {
         (writer, number)
@@ -71,14 +70,14 @@ def compare_with_journals(journals: Sequence[Journal], bank: Bank) -> Verdict:
         expected[transfer.target] = expected.get(transfer.target, 0) + transfer.amount
     accounts = sorted({*expected, *bank.balances})
     return Verdict(
-        len(acknowledged),
-        _sorted_keys(acknowledged - count.keys()),
-        _sorted_keys(key for key, times in count.items() if times > 1),
-        _sorted_keys(unexpected),
-        tuple(number for number in accounts if bank.balances.get(number) != expected.get(number)),
-        sum(bank.balances.values()),
-        len(unknown & count.keys()),
-        len(unknown - count.keys()),
+        acknowledged=len(acknowledged),
+        lost=_sorted_keys(acknowledged - count.keys()),
+        duplicated=_sorted_keys(key for key, times in count.items() if times > 1),
+        unexpected=_sorted_keys(unexpected),
+        wrong_balances=tuple(number for number in accounts if bank.balances.get(number) != expected.get(number)),
+        total=sum(bank.balances.values()),
+        unknown_present=len(unknown & count.keys()),
+        unknown_absent=len(unknown - count.keys()),
     )
 
 

@@ -18,7 +18,9 @@ class Reader:
     """Reads at most once every ``every_s`` seconds until the workload stops."""
 
     def __init__(self, client: Client, tally: Tally, every_s: float) -> None:
-        self._client, self._tally, self._every_s = client, tally, every_s
+        self._client = client
+        self._tally = tally
+        self._every_s = every_s
 
     def connect(self) -> None:
         """Open a session."""
@@ -33,7 +35,8 @@ class Reader:
         for turn in itertools.count():
             if self._client.stopping:
                 return
-            started, latest = self._tally.now(), sorted(self._tally.latest_transfers().items())
+            started = self._tally.now()
+            latest = sorted(self._tally.latest_transfers().items())
             if latest:
                 self.read(*latest[turn % len(latest)])
             self._client.sleep(started + self._every_s - self._tally.now())

@@ -61,7 +61,8 @@ class Session:
     """An open PyMySQL connection, whose errors are raised as :class:`DatabaseError`. ``where`` names it in messages."""
 
     def __init__(self, connection: Any, where: str) -> None:
-        self._connection, self._where = connection, where
+        self._connection = connection
+        self._where = where
 
     def query(self, sql: str, *values: object) -> list[tuple[Any, ...]]:
         """Execute a statement and return its rows."""
@@ -148,8 +149,11 @@ class Client:
         on_connect: Callable[[str], None],
         settings: Sequence[str] = (),
     ) -> None:
-        self._connectors, self._index, self._stop_event = connectors, first, stop_event
-        self._on_connect, self._settings = on_connect, settings
+        self._connectors = connectors
+        self._index = first
+        self._stop_event = stop_event
+        self._on_connect = on_connect
+        self._settings = settings
         self._session: Session | None = None
         self.member = ""
 

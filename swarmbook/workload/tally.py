@@ -63,7 +63,9 @@ class Tally:
     """Thread-safe counters for a running workload."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
-        self._clock, self._started, self._lock = clock, clock(), threading.Lock()
+        self._clock = clock
+        self._started = clock()
+        self._lock = threading.Lock()
         self._commits: list[Commit] = []
         self._reads: list[ReadResult] = []
         self._connections: list[tuple[float, str]] = []

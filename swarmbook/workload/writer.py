@@ -20,7 +20,10 @@ class Writer:
     """Makes a transfer at most once every ``every_s`` seconds until the workload stops. Writers are numbered from 1."""
 
     def __init__(self, number: int, client: Client, journal: JournalWriter, tally: Tally, every_s: float) -> None:
-        self._writer, self._client, self._journal, self._tally = number, client, journal, tally
+        self._writer = number
+        self._client = client
+        self._journal = journal
+        self._tally = tally
         self._every_s = every_s
         self._random = random.Random(number)
 
@@ -45,15 +48,17 @@ class Writer:
     def transfer(self, number: int) -> None:
         """Make one transfer and record its outcome. The transfer's primary key is (this writer's ID, ``number``)."""
         one, other = self._random.sample(range(ACCOUNT_COUNT), 2)
-        amount, started = self._random.randint(1, _MAX_AMOUNT), self._tally.now()
-        unknown, why = False, ""
+        amount = self._random.randint(1, _MAX_AMOUNT)
+        started = self._tally.now()
+        unknown = False
+        why = ""
         for is_retry in (False, True):
             sent = False
             try:
                 session = self._client.session()
                 # The first attempt may have committed although its response was lost.
                 if not (unknown and transfer_exists(session, self._writer, number)):
-                    transfer = begin_transfer(session, self._writer, number, one, other, amount)
+                    transfer = begin_transfer(session, self._writer, number, one=one, other=other, amount=amount)
                     self._journal.record_begin(number, transfer)
                     sent = True
                 session.commit()
