@@ -80,7 +80,8 @@ class _Inventory:
 
     def add_hosts(self, group: str, pattern: str, line: int, variables: Variables) -> None:
         if match := _HOST_WITH_PORT.fullmatch(pattern):
-            pattern, variables = match["six"] or match["host"], {"ansible_port": (match["port"], line), **variables}
+            pattern = match["six"] or match["host"]
+            variables = {"ansible_port": (match["port"], line), **variables}
         members = self.groups[group].hosts
         for name in _expand_ranges(pattern, line):
             host = self.hosts.setdefault(name, _Host(line))
@@ -144,7 +145,8 @@ def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost
     # A host may be listed in several groups, but its entries must not give a variable different values.
     for variables in host.variables:
         for key in variables.keys() & _IMPORTED_VARIABLES:
-            (value, line), (first, at) = variables[key], effective[key]
+            value, line = variables[key]
+            first, at = effective[key]
             if value != first:
                 what = f"{name}: {key} is {value} here, but {first} on line {at}"
                 problems.append(Problem(line, what, "keep one of the two"))
@@ -178,16 +180,30 @@ def _resolve_host(name: str, host: _Host, effective: Variables) -> InventoryHost
             ignored.append(f"options in {key} other than the jump host")
     address, user, port, key = (literal(*keys) for keys in _VARIABLES_BY_FIELD.values())
     jump = "" if jump == "none" else jump
-    return InventoryHost(name, host.line, address or name, user, port, key, "", jump, problems, ignored)
+    return InventoryHost(
+        name=name,
+        line=host.line,
+        address=address or name,
+        user=user,
+        port=port,
+        key=key,
+        private="",
+        jump=jump,
+        problems=problems,
+        ignored=ignored,
+    )
 
 
 def _expand_ranges(pattern: str, line: int) -> list[str]:
     """Return the names that a pattern such as ``db[01:03]`` stands for."""
     if len(pattern) > 255:
         raise BadInput(line, "a host name is longer than 255 characters", "shorten the name")
-    names, end = [""], 0
+    names = [""]
+    end = 0
     for match in _RANGE.finditer(pattern):
-        first, last, step = match["first"] or "0", match["last"], int(match["step"] or 1)
+        first = match["first"] or "0"
+        last = match["last"]
+        step = int(match["step"] or 1)
         width = len(first) if first[0] == "0" else 1
         between = []
         if first.isdecimal() and last.isdecimal() and step and width in (1, len(last)):
@@ -199,7 +215,8 @@ def _expand_ranges(pattern: str, line: int) -> list[str]:
         if not between:
             raise BadInput(line, f"{match[0]} is not a valid range", "use a range such as [01:03] or [a:c]")
         require_count_within_limit(len(names) * len(between), line)
-        names, end = [name + pattern[end : match.start()] + each for name in names for each in between], match.end()
+        names = [name + pattern[end : match.start()] + each for name in names for each in between]
+        end = match.end()
     return [name + pattern[end:] for name in names]
 
 
@@ -210,8 +227,10 @@ def read_ini(text: str, only: str) -> HostSelection:
         BadInput: A section or a range is invalid, or a limit is exceeded.
     """
     inventory = _Inventory()
-    group, kind = "ungrouped", ""
-    declared, mentioned = {"all", "ungrouped"}, dict[str, int]()
+    group = "ungrouped"
+    kind = ""
+    declared = {"all", "ungrouped"}
+    mentioned = dict[str, int]()
     for line, raw in enumerate(split_lines(text), 1):
         written = raw.strip()
         if not written or written[0] in "#;":
@@ -221,7 +240,8 @@ def read_ini(text: str, only: str) -> HostSelection:
             and (section := _SECTION.fullmatch(written))
             and section["kind"] in (None, "vars", "children")
         ):
-            group, kind = section["group"], section["kind"] or ""
+            group = section["group"]
+            kind = section["kind"] or ""
             inventory.groups.setdefault(group, _Group())
             require_count_within_limit(len(inventory.groups), line, "groups")
             mentioned.setdefault(group, line)

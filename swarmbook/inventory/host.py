@@ -23,7 +23,8 @@ __all__ = [
 MAX_HOSTS = 10_000
 #: The maximum number of hosts that can be selected from a file.
 MAX_NODES = 100
-_MAX_LINES, _MAX_LINE_LENGTH = 200_000, 10_000
+_MAX_LINES = 200_000
+_MAX_LINE_LENGTH = 10_000
 #: The column titles and output keys that can supply each field of a host, in order of preference. They are written in
 #: lower case and without separators.
 _TITLES_BY_FIELD = {

@@ -54,7 +54,8 @@ def mapping_entries(node: Any, of: str) -> dict[str, tuple[int, Any]]:
     merged: dict[str, tuple[int, Any]] = {}
     own: dict[str, tuple[int, Any]] = {}
     for key, value in node.value:
-        name, line = text_of(key) or "", line_of(key)
+        name = text_of(key) or ""
+        line = line_of(key)
         if key.tag.endswith(":merge"):
             for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:
                 merged |= mapping_entries(source, of)

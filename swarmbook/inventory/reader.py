@@ -61,10 +61,12 @@ def read_hosts(
         ) from None
     except BadInput as error:
         reading = HostSelection(problems=[error.problem])
-    selected, problems = reading.hosts, reading.problems
+    selected = reading.hosts
+    problems = reading.problems
     if len(selected) > MAX_NODES:
         what = f"more than {MAX_NODES} hosts are selected, which is the limit for a cluster"
-        selected, problems = [], [Problem(0, what, "select the cluster's hosts with --only NAME")]
+        selected = []
+        problems = [Problem(0, what, "select the cluster's hosts with --only NAME")]
     elif not selected and not problems:
         what = f"the file lists no host{' that matches ' + only if only else ''}"
         problems = [Problem(0, what, f"if the file's format is not {format}, specify the format with --format")]
@@ -154,11 +156,19 @@ def _to_parameters(selected: Iterable[InventoryHost], problems: list[Problem], *
             continue
         name = suggest_node_name(host.name)
         if name in hosts:
-            problems.append(Problem(host.line, f"{host.name}: the name {name} is used twice (first on line {hosts[name].line})", "give each host a unique name"))  # fmt: skip
+            problems.append(
+                Problem(
+                    host.line,
+                    f"{host.name}: the name {name} is used twice (first on line {hosts[name].line})",
+                    "give each host a unique name",
+                )
+            )
             continue
         hosts[name] = host
         if not host.address:
-            problems.append(Problem(host.line, f"{host.name} has no address", "add its SSH address, such as 203.0.113.11"))  # fmt: skip
+            problems.append(
+                Problem(host.line, f"{host.name} has no address", "add its SSH address, such as 203.0.113.11")
+            )
             continue
         if re.fullmatch("[0-9.]+", host.address) and not by_name:
             try:
@@ -201,7 +211,13 @@ def _to_parameters(selected: Iterable[InventoryHost], problems: list[Problem], *
         by_value = {getattr(host, field): host for host in hosts.values()}
         if len(by_value) > 1:
             other = list(by_value.values())[1]
-            problems.append(Problem(other.line, f"{other.name} has a different {field} from the preceding hosts", "put the per-host settings in an SSH configuration and import that file: --from ~/.ssh/config"))  # fmt: skip
+            problems.append(
+                Problem(
+                    other.line,
+                    f"{other.name} has a different {field} from the preceding hosts",
+                    "put the per-host settings in an SSH configuration and import that file: --from ~/.ssh/config",
+                )
+            )
         elif any(by_value):
             values[parameter] = next(iter(by_value))
     return values

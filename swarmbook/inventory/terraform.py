@@ -31,8 +31,18 @@ def read_outputs(root: Any, only: str = "") -> HostSelection:
     values = {name: _read_output_hosts(output["value"][1]) for name, output in outputs.items() if "value" in output}
     if not values:
         raise BadInput(0, "the file contains no outputs", "tofu output -json > FILE")
-    candidates = [name for name, hosts in values.items() if hosts and all(re.search("[.:]", h.address) for h in hosts)]
-    chosen = only or ("hosts" if "hosts" in values else candidates[0] if len(candidates) == 1 else "")
+    candidates = []
+    for name, hosts in values.items():
+        if hosts and all(re.search("[.:]", h.address) for h in hosts):
+            candidates.append(name)
+    if only:
+        chosen = only
+    elif "hosts" in values:
+        chosen = "hosts"
+    elif len(candidates) == 1:
+        chosen = candidates[0]
+    else:
+        chosen = ""
     if chosen not in values:
         names = join_truncated(candidates or list(values), ", ")
         several = f"the candidates are {names}" if candidates else f"no addresses in {names}"
