@@ -301,7 +301,10 @@ class Cluster:
                     next="run the command again; it will use the existing file",
                 )
             private = (staging / path).stat().st_mode & 0o077 == 0
-            (write_private if private else write_atomic)(target, content)
+            if private:
+                write_private(target, content)
+            else:
+                write_atomic(target, content)
 
     def record_irreplaceable_files(self) -> None:
         """Record the CAs and secrets whose loss would cause an outage, for :meth:`refuse_missing_secrets`."""

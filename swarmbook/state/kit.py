@@ -129,7 +129,8 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
     with tarfile.open(fileobj=stream, mode="w:gz") as tar:
         for path, content in files.items():
             entry = tarfile.TarInfo(path)
-            entry.size, entry.mode = len(content), 0o600
+            entry.size = len(content)
+            entry.mode = 0o600
             tar.addfile(entry, io.BytesIO(content))
     write_private(out, _encrypt(stream.getvalue(), recipients))
     write_private(cluster.folder / _EXPORT_DIGEST_FILE, _digest(cluster))
@@ -187,7 +188,8 @@ def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:
     age skips unsupported SSH keys without failing, and ignores a second key on the same line.
     """
     hint = "give only SSH Ed25519, SSH RSA or age public keys with --to, one per line"
-    options, lines = list[str](), list[str]()
+    options = list[str]()
+    lines = list[str]()
     for each in recipients:
         if each.startswith(("age1", "ssh-")) and not Path(each[:200]).exists():
             lines += (keys := [line for line in each.splitlines() if line and not line.startswith("#")])

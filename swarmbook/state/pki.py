@@ -118,10 +118,12 @@ class CertificateAuthority:
         if not (self.folder / _STATE_FILE).exists():
             return False
         state = json.loads((self.folder / _STATE_FILE).read_text(encoding="utf-8"))
-        issuing, key = self.folder / f"ca-{state['issuing']}.pem", self.folder / f"ca-{state['issuing']}.key"
-        return all(
-            file.exists() for file in (issuing, key, *(self.folder / f"ca-{number}.pem" for number in state["trusted"]))
-        ) and _key_matches(issuing.read_bytes(), key.read_bytes())
+        issuing = self.folder / f"ca-{state['issuing']}.pem"
+        key = self.folder / f"ca-{state['issuing']}.key"
+        trusted = [self.folder / f"ca-{number}.pem" for number in state["trusted"]]
+        if not all(file.exists() for file in (issuing, key, *trusted)):
+            return False
+        return _key_matches(issuing.read_bytes(), key.read_bytes())
 
     def _generate(self, generation: int) -> None:
         key = ec.generate_private_key(ec.SECP256R1())
@@ -199,7 +201,8 @@ class CertificateAuthority:
         Returns:
             Whether the rotation advanced. If so, the caller must deploy the new bundle and certificates.
         """
-        stage, newest = self.stage, max(self._trusted)
+        stage = self.stage
+        newest = max(self._trusted)
         if stage is RotationStage.STEADY:
             return False
         self._write_state(newest, self._trusted if stage is RotationStage.INTRODUCED else [newest])
@@ -218,10 +221,11 @@ class CertificateAuthority:
             life: The validity of a new certificate, limited by the CA's expiry.
             renew: A stored certificate with less validity than this is replaced.
         """
-        certificate_file, key_file = self.folder / f"{name}.pem", self.folder / f"{name}.key"
+        certificate_file = self.folder / f"{name}.pem"
+        key_file = self.folder / f"{name}.key"
         if certificate_file.exists() and key_file.exists():
             stored = certificate_file.read_bytes()
-            if reason_to_renew(stored, self.certificate, names, use, renew) is None:
+            if reason_to_renew(stored, authority=self.certificate, names=names, use=use, renew=renew) is None:
                 return Leaf(name, stored, key_file.read_bytes())
         leaf = self.sign(name, names, use, life)
         write_private(key_file, leaf.key)
@@ -299,7 +303,8 @@ def reason_to_renew(
         return f"expires in {max(remaining.days, 0)} days"
     if _extended_usages(parsed) != set(use.value):
         return "has a different extended key usage"
-    actual, expected = set(alternative_names(certificate)), set(names)
+    actual = set(alternative_names(certificate))
+    expected = set(names)
     if expected - actual:
         return f"does not name {', '.join(sorted(expected - actual))}"
     return f"names {', '.join(sorted(actual - expected))}" if actual - expected else None
@@ -350,9 +355,16 @@ def _x509_name(common_name: str) -> x509.Name:
 def _key_usage(*, signs: bool) -> x509.KeyUsage:
     """Return the key usage: a CA's key signs certificates, and a leaf's key signs handshakes."""
     return x509.KeyUsage(
-        digital_signature=not signs, key_cert_sign=signs, crl_sign=signs, content_commitment=False,
-        key_encipherment=False, data_encipherment=False, key_agreement=False, encipher_only=False, decipher_only=False,
-    )  # fmt: skip
+        digital_signature=not signs,
+        key_cert_sign=signs,
+        crl_sign=signs,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        encipher_only=False,
+        decipher_only=False,
+    )
 
 
 def _self_signed(key: ec.EllipticCurvePrivateKey, common_name: str) -> x509.Certificate:
