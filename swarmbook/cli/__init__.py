@@ -88,7 +88,8 @@ class _LazyCommands(MutableMapping[str, click.Command]):
         return self._loaded[name]
 
     def __setitem__(self, name: str, command: click.Command) -> None:
-        self._modules[name], self._loaded[name] = "", command
+        self._modules[name] = ""
+        self._loaded[name] = command
 
     def __delitem__(self, name: str) -> None:
         del self._modules[name]

@@ -73,11 +73,18 @@ def archive(params: Params, as_json: bool) -> None:
     require_machines(params, "archive")
     register_secrets(params)
     book = Book(PhaseId.BACKUP, params)
-    hooks, database = resolve_hooks(params, book.cluster.root), params.mariadb_cluster_name
+    hooks = resolve_hooks(params, book.cluster.root)
+    database = params.mariadb_cluster_name
 
     def notify(problem: str, message: str) -> None:
         for line in report_if_changed(
-            hooks, book.cluster.folder, database, "archive", problem, message, params.wait_timeout
+            hooks,
+            folder=book.cluster.folder,
+            database=database,
+            command="archive",
+            problem_id=problem,
+            message=message,
+            timeout_s=params.wait_timeout,
         ):
             say(line, err=True)
 
@@ -143,15 +150,17 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
             next="swarmbook find-statement PARAMS TEXT --since 2026-11-28T14:03:07Z",
         )
     register_secrets(params)
-    book, owner = Book(PhaseId.RESTORE, params), owner or params.restore_cluster
+    book = Book(PhaseId.RESTORE, params)
+    owner = owner or params.restore_cluster
     try:
         contents = contents_of(book, required=True)
         database_id = f"{owner or params.cluster}/{params.mariadb_cluster_name}"
         segments = [segment for segment in contents.segments if segment.owner == database_id] if contents else []
-        statements = list(find_statements(repository_of(book), segments, text, limit, start))
+        statements = list(find_statements(repository_of(book), segments, text, most=limit, since=start))
     finally:
         book.close()
-    file, of = shell_quoted(current_file()), f" --of {shell_quoted(owner)}" if owner else ""
+    file = shell_quoted(current_file())
+    of = f" --of {shell_quoted(owner)}" if owner else ""
     if as_json:
         say(
             json.dumps(

@@ -98,11 +98,9 @@ def batch(
             plan_options = {name: _save_approved(plan, Path(folder)) for name, plan in plans.items()}
         options = [word for override in given for word in (OVERRIDE_OPTION, override)]
         options += ["--reason", reason] if reason and what != "plan" else []
+        only_options = [f"--only={each}" for each in only or ()]
         started = [
-            Job(
-                name,
-                (what, path, *options, "--json", *plan_options.get(name, [f"--only={each}" for each in only or ()])),
-            )
+            Job(name, (what, path, *options, "--json", *plan_options.get(name, only_options)))
             for name, (path, _) in clusters.items()
             if name not in refused
         ]
@@ -206,14 +204,14 @@ def _unconfirmed_error(name: str, plan: Plan) -> ConfirmationMissing:
 
 def _combine_plans(plans: Mapping[str, Plan]) -> Plan:
     """Combine several plans into one plan, whose digest covers the digests of all of them."""
-    steps = [
-        replace(step, changes=tuple(replace(change, host=f"{name} {change.host}") for change in step.changes))
-        for name, plan in plans.items()
-        for step in plan.steps
-    ]
+    steps = []
+    for name, plan in plans.items():
+        for step in plan.steps:
+            changes = tuple(replace(change, host=f"{name} {change.host}") for change in step.changes)
+            steps.append(replace(step, changes=changes))
     costs = [replace(cost, name=f"{name} {cost.name}") for name, plan in plans.items() for cost in plan.costs]
     digests = {name: plan.digest for name, plan in plans.items()}
-    return Plan(", ".join(plans), digests, {}, tuple(steps), tuple(costs))
+    return Plan(cluster=", ".join(plans), parameters=digests, notebooks={}, steps=tuple(steps), costs=tuple(costs))
 
 
 def _save_approved(plan: Plan, folder: Path) -> tuple[str, ...]:
@@ -272,7 +270,8 @@ def _parse_result(outcome: Outcome) -> dict[str, Any]:
 
 
 def _change_count(result: Mapping[str, Any]) -> str:
-    count, unknown = result.get("changes", ""), result.get("unknown_effects")
+    count = result.get("changes", "")
+    unknown = result.get("unknown_effects")
     if "steps" in result:  # only a plan has the key "steps"
         count = sum(len(step["changes"]) for step in result["steps"])
         unknown = any(review["unknown_cells"] for review in result.get("reviews", {}).values())

@@ -35,7 +35,8 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
     """
     from swarmbook.docker.tunnel import socket_path
 
-    before, hint = local_engine_environment().get("DOCKER_HOST", ""), ""
+    before = local_engine_environment().get("DOCKER_HOST", "")
+    hint = ""
     values: dict[str, str | None] = dict.fromkeys([*VARIABLES, NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE])
     if unset:
         values["DOCKER_HOST"] = before or None

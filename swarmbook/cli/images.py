@@ -54,17 +54,14 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
             f"Cluster {params.cluster} has no images on this computer. Build them with: swarmbook run PARAMS"
         )
     else:
-        table, empty_message = (
-            _images_table(running_engine(), in_use, params.cluster),
-            "No images have been built on this computer.",
-        )
-    say(
-        json.dumps(table.to_json(), indent=2)
-        if as_json
-        else table.to_text(terminal_width())
-        if table.rows
-        else empty_message
-    )
+        table = _images_table(running_engine(), in_use, params.cluster)
+        empty_message = "No images have been built on this computer."
+    if as_json:
+        say(json.dumps(table.to_json(), indent=2))
+    elif table.rows:
+        say(table.to_text(terminal_width()))
+    else:
+        say(empty_message)
     book.close()
 
 
@@ -72,17 +69,19 @@ def _images_table(engine: Engine | None, in_use: set[str], cluster: str) -> Tabl
     from swarmbook.docker.images import labelled_images
     from swarmbook.images.labels import BASE, LABEL
 
-    rows = [
-        [
-            tag,
-            datetime.fromtimestamp(image.created, timezone.utc).strftime("%Y-%m-%d %H:%M"),
-            f"{image.size >> 20} MiB",
-            image.labels.get(BASE, ""),
-            "yes" if tag in in_use else "",
-        ]
-        for image in (labelled_images(engine, LABEL) if engine is not None else ())
-        for tag in image.tags
-    ]
+    local_images = labelled_images(engine, LABEL) if engine is not None else []
+    rows = []
+    for image in local_images:
+        for tag in image.tags:
+            rows.append(
+                [
+                    tag,
+                    datetime.fromtimestamp(image.created, timezone.utc).strftime("%Y-%m-%d %H:%M"),
+                    f"{image.size >> 20} MiB",
+                    image.labels.get(BASE, ""),
+                    "yes" if tag in in_use else "",
+                ]
+            )
     local = {row[0] for row in rows}
     rows += [[tag, "not on this computer", "", "", "yes"] for tag in sorted(in_use - local) if "-" in tag]
     return Table(["image", "built (UTC)", "size", "base", f"of cluster {cluster}"], rows)
@@ -92,12 +91,11 @@ def _sizes_table(engine: Engine | None, in_use: set[str]) -> Table:
     from swarmbook.images.labels import PREFIX
     from swarmbook.images.sizes import image_sizes
 
-    rows = [
-        [tag.removeprefix(PREFIX).partition(":")[0], what, f"{size / 2**20:.1f}"]
-        for tag in sorted(in_use)
-        if engine is not None and engine.has_image(tag)
-        for what, size in image_sizes(engine, tag)
-    ]
+    rows = []
+    for tag in sorted(in_use):
+        if engine is not None and engine.has_image(tag):
+            for what, size in image_sizes(engine, tag):
+                rows.append([tag.removeprefix(PREFIX).partition(":")[0], what, f"{size / 2**20:.1f}"])
     return Table(["image", "package or file", "MiB"], rows)
 
 

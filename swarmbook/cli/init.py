@@ -80,16 +80,13 @@ def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: P
             if written
             else f"{folder}: all files already exist; to upgrade them, run: swarmbook init {shell_quoted(folder)} --upgrade"
         )
-        say(
-            f"next: cd {shell_quoted(folder)} && "
-            + (
-                f"swarmbook plan {shell_quoted(converted[0])}"
-                if converted
-                else "swarmbook new check_load"
-                if has_only_runbooks(folder)
-                else "swarmbook run params/lab.yaml"
-            )
-        )
+        if converted:
+            next_command = f"swarmbook plan {shell_quoted(converted[0])}"
+        elif has_only_runbooks(folder):
+            next_command = "swarmbook new check_load"
+        else:
+            next_command = "swarmbook run params/lab.yaml"
+        say(f"next: cd {shell_quoted(folder)} && {next_command}")
 
 
 def _print_differences(folder: Path, as_json: bool) -> int:

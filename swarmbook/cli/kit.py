@@ -54,9 +54,13 @@ _identity_option = click.option(
 @click.command("export-kit", epilog=example("swarmbook export-kit params/lab.yaml --to team.pub --out lab.kit"))
 @with_parameters
 @click.option(
-    "--to", "recipients", multiple=True, required=True, metavar="KEY",
+    "--to",
+    "recipients",
+    multiple=True,
+    required=True,
+    metavar="KEY",
     help="SSH or age public key, or a file with one key per line. Repeatable.",
-)  # fmt: skip
+)
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), required=True, help="File to write.")
 @json_option
 def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: bool) -> None:
@@ -107,7 +111,8 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     The command makes two runs: the first builds the machines, and the second restores the data. With --json, it
     therefore prints two JSON objects.
     """
-    began, kit = int(time.time()), kits.read_kit(file, identity)
+    began = int(time.time())
+    kit = kits.read_kit(file, identity)
     original = str(kit.parameters["cluster"])
     if name == original:
         raise UsageError(

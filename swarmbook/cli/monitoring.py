@@ -40,9 +40,11 @@ def metrics(params: Params, as_json: bool) -> None:
 @with_parameters
 @click.option("--test", is_flag=True, help="Send a test alert, and report whether each receiver accepted it.")
 @click.option(
-    "--silence", type=click.IntRange(0, 7 * 24 * 60), metavar="MINUTES",
+    "--silence",
+    type=click.IntRange(0, 7 * 24 * 60),
+    metavar="MINUTES",
     help="Send no notifications for this many minutes; 0 ends the silence.",
-)  # fmt: skip
+)
 @json_option
 def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None) -> None:
     """List the alerts that are firing.

@@ -18,10 +18,14 @@ from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
 #: Prefixes of the environment variables that hold restic's credentials, by the type of repository.
 _CREDENTIAL_PREFIXES = {
-    "rest": ("RESTIC_REST_",), "s3": ("AWS_",), "b2": ("B2_",), "azure": ("AZURE_",), "gs": ("GOOGLE_",),
+    "rest": ("RESTIC_REST_",),
+    "s3": ("AWS_",),
+    "b2": ("B2_",),
+    "azure": ("AZURE_",),
+    "gs": ("GOOGLE_",),
     "swift": ("OS_", "ST_"),
     "rclone": ("RCLONE_",),
-}  # fmt: skip
+}
 _CRON_PATH = ("/usr/bin", "/bin")
 
 
@@ -84,14 +88,14 @@ def schedule(path: str, what: str, every: str | None, cron: bool, out: Path | No
         )
     restic = os.path.dirname(os.path.abspath(shutil.which("restic") or "/usr/bin/restic"))
     job = Schedule(
-        params.cluster,
-        Path(path).absolute(),
-        home().absolute(),
-        Path(sys.argv[0]).absolute(),
-        every or COMMANDS[what][1],
-        what,
-        env_file.absolute() if env_file else None,
-        ":".join([restic, *_CRON_PATH]) if uses_restic and restic not in _CRON_PATH else "",
+        cluster=params.cluster,
+        params=Path(path).absolute(),
+        home=home().absolute(),
+        program=Path(sys.argv[0]).absolute(),
+        every=every or COMMANDS[what][1],
+        what=what,
+        env_file=env_file.absolute() if env_file else None,
+        path=":".join([restic, *_CRON_PATH]) if uses_restic and restic not in _CRON_PATH else "",
     )
     if cron:
         say(cron_line(job))

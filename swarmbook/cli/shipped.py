@@ -181,7 +181,9 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
     files = _files_for(folder)
     current = {path: _source_hash(path, source.read_bytes()) for path, source in files.items()}
     marks = {**current, **original}
-    written, removed, backup = [], [], None
+    written = []
+    removed = []
+    backup = None
     for path in sorted(marks):
         file = folder / path
         mine = _source_hash(path, file.read_bytes()) if file.is_file() else None
@@ -258,7 +260,8 @@ def _describe_change(
         return "removed in this version"
     if mine is None:
         return "new in this version" if origin is None else "removed by you"
-    mine_changed, theirs_changed = _source_hash(path, mine) != origin, _source_hash(path, theirs) != origin
+    mine_changed = _source_hash(path, mine) != origin
+    theirs_changed = _source_hash(path, theirs) != origin
     if mine_changed and theirs_changed:
         return f"changed by you, and by swarmbook since {version}"
     return "changed by you" if mine_changed else f"changed by swarmbook since {version}"
@@ -279,14 +282,14 @@ def _source_lines(path: str, data: bytes) -> list[str]:
         return text.splitlines()
     try:
         cells = json.loads(text)["cells"]
-        return [
-            line
-            for cell in cells
+        lines = []
+        for cell in cells:
+            source = "".join(cell["source"])
             # Ignore empty cells, which JupyterLab adds after the last cell is run, and the cells that papermill adds to
             # point to an error.
-            if "".join(cell["source"]).strip()
-            and "papermill-error-cell-tag" not in cell.get("metadata", {}).get("tags", ())
-            for line in [f"# [{cell['cell_type']}] {cell.get('id', '')}", *"".join(cell["source"]).splitlines()]
-        ]
+            if source.strip() and "papermill-error-cell-tag" not in cell.get("metadata", {}).get("tags", ()):
+                lines.append(f"# [{cell['cell_type']}] {cell.get('id', '')}")
+                lines += source.splitlines()
+        return lines
     except (ValueError, KeyError, TypeError, AttributeError):
         return text.splitlines()

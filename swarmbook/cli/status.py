@@ -49,7 +49,9 @@ def status(params: Params, as_json: bool) -> None:
         + (describe_outage(rows) or f"How to connect:\n{connection_instructions(book)}")
     )
     book.close()
-    sys.exit(3 if not all(row.reachable for row in rows) else 0 if all(row.healthy for row in rows) else 1)
+    if not all(row.reachable for row in rows):
+        sys.exit(3)
+    sys.exit(0 if all(row.healthy for row in rows) else 1)
 
 
 @click.command(epilog=example("swarmbook logs params/lab.yaml sw2 --since 2h"))
@@ -244,7 +246,8 @@ class _RemoteCommand(click.Command):
 def ssh(node: str, command: tuple[str, ...], cluster: str | None, sudo: bool = False) -> None:
     """Log in to a node, or run a command on it."""
     selected = select_cluster(cluster, node)
-    target, terminal = find_node(selected, node), []
+    target = find_node(selected, node)
+    terminal = []
     if sudo and target.user != "root":
         terminal = [] if command else ["-t"]
         command = ("sudo", "-n", "sh", "-c", shlex.quote(" ".join(command))) if command else ("sudo", "-i")
@@ -285,24 +288,24 @@ def show_params(word: str, as_json: bool) -> None:
 
     topics = {name: topic for topic, names in parameters_by_topic().items() for name in names}
     readers = {number: phase_params(number) for number in PHASES}
-    rows = {
-        name: {
-            "name": name,
-            "type": type(field.default).__name__,
-            "default": json.dumps(field.default),
-            "notebooks": " ".join(number for number in PHASES if name in readers[number]),
-            "meaning": field.description or "",
-        }
-        for name, field in Params.model_fields.items()
-        if word.lower() in f"{name} {field.description} {topics[name]}".lower()
-    }
+    rows = {}
+    for name, field in Params.model_fields.items():
+        if word.lower() in f"{name} {field.description} {topics[name]}".lower():
+            rows[name] = {
+                "name": name,
+                "type": type(field.default).__name__,
+                "default": json.dumps(field.default),
+                "notebooks": " ".join(number for number in PHASES if name in readers[number]),
+                "meaning": field.description or "",
+            }
     if not rows:
         close = difflib.get_close_matches(word, topics, n=1)
         raise UsageError(f"no parameter matches {word}", next=" ".join(["swarmbook params", *close]))
     if as_json:
         say(json.dumps(list(rows.values()), indent=2))
         return
-    width, sections = min(max(shutil.get_terminal_size().columns, 20), 120), dict[str, list[str]]()
+    width = min(max(shutil.get_terminal_size().columns, 20), 120)
+    sections = dict[str, list[str]]()
     for row in (rows[name] for name in topics if name in rows):
         used = f" (notebooks {row['notebooks']})" if word and row["notebooks"] else ""
         for indent, text in ((2, "{name}: {type} = {default}".format(**row)), (6, row["meaning"] + used)):
