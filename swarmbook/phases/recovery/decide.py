@@ -207,16 +207,15 @@ def lost_transactions(members: Mapping[str, MemberState], known: Mapping[str, Po
 def _verdict_for(members: Mapping[str, MemberState], chosen: str, why: str, loss: Loss | None = None) -> Verdict:
     position = members[chosen].position
     assert position is not None
-    behind = {
-        name: position.seqno - member.position.seqno
-        if loss is None
-        and member.as_data.condition is DatadirCondition.SOUND
-        and member.position
-        and member.position.uuid == position.uuid
-        else None
-        for name, member in members.items()
-        if name != chosen and member.reachable
-    }
+    behind: dict[str, int | None] = {}
+    for name, member in members.items():
+        if name == chosen or not member.reachable:
+            continue
+        comparable = loss is None and member.as_data.condition is DatadirCondition.SOUND
+        if comparable and member.position and member.position.uuid == position.uuid:
+            behind[name] = position.seqno - member.position.seqno
+        else:
+            behind[name] = None
     running = [name for name, member in members.items() if member.running_non_primary and not member.supervised]
     return Verdict(
         chosen=chosen,
