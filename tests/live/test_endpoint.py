@@ -20,6 +20,7 @@ import pymysql
 import pytest
 
 from .conftest import ROOT, Lab, until
+from .generated.comparison import assert_same_as_stock
 
 NODES = ["e1", "e2", "e3"]
 WRITER, READER = 3307, 3308
@@ -302,6 +303,10 @@ def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
             assert cursor.fetchall() == ((14,),)
             with pytest.raises(pymysql.OperationalError, match="1290"):
                 cursor.execute("DELETE FROM noon")
+
+
+def test_a_few_generated_tables_match_the_stock_programs(lab):
+    assert_same_as_stock(lab, tables=8, seed=82)
 
 
 @pytest.mark.long

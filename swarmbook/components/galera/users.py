@@ -98,7 +98,7 @@ class Logins:
 
 _NAME = re.compile(USER_PATTERN)
 _QUERY = (
-    "SELECT JSON_OBJECT('name', User, 'priv', JSON_COMPACT(Priv)) FROM mysql.global_priv "
+    "SELECT JSON_OBJECT('name', User, 'priv', JSON_COMPACT(Priv)) FROM mysql.global_priv "  # noqa: S608 - constants
     "WHERE Host = '%' AND (User IN (NAMES) OR JSON_VALUE(Priv, '$.x509_subject') LIKE 'SUBJECT%') "
     f"AND User REGEXP '^{USER_PATTERN}$'; "
     "SELECT 'whole'"

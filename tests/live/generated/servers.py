@@ -1,0 +1,81 @@
+"""Root sessions on the reference server and on a lab's members."""
+
+import contextlib
+import socket
+import subprocess
+from dataclasses import dataclass
+
+import pymysql
+
+
+def quote(name):
+    return "`" + name.replace("`", "``") + "`"
+
+
+def literal(text):
+    return "'" + pymysql.converters.escape_string(text) + "'"
+
+
+def script_of(statements):
+    return "".join(f"{statement};\n" for statement in statements).encode()
+
+
+@dataclass
+class Server:
+    """A server in a container. ``prefix`` is the command that runs a program in that container."""
+
+    name: str
+    prefix: list
+    socket: str
+    connection: pymysql.Connection
+
+    def rows(self, statement, *arguments):
+        with self.connection.cursor() as cursor:
+            cursor.execute(statement, arguments or None)
+            return list(cursor.fetchall())
+
+    def error_of(self, statement):
+        """Run a statement. Return the number of the error with which the server rejects it, or 0."""
+        try:
+            self.rows(statement)
+        except pymysql.MySQLError as error:
+            assert self.connection.open, f"{self.name} closed the connection at: {statement}"
+            return error.args[0]
+        return 0
+
+    def run_client(self, database, script):
+        """Run a script with the stock client, and return its error messages."""
+        options = ["--user=root", f"--socket={self.socket}", "--default-character-set=utf8mb4", "--force"]
+        command = [*self.prefix, "mariadb", "--no-defaults", "--skip-ssl", *options, database]
+        return subprocess.run(command, input=script, capture_output=True, check=False).stderr.decode(errors="replace")
+
+    def load(self, database, script):
+        errors = self.run_client(database, script)
+        assert not errors, f"the stock client failed on {self.name}: {errors[:5000]}"
+
+
+def _session(**options):
+    return pymysql.connect(user="root", autocommit=True, ssl_disabled=True, read_timeout=900, **options)
+
+
+@contextlib.contextmanager
+def open_reference(source):
+    with _session(unix_socket=str(source.socket)) as connection:
+        yield Server("the reference", ["docker", "exec", "-i", source.container], "/source/socket", connection)
+
+
+@contextlib.contextmanager
+def open_member(params, node):
+    machine = ["docker", "exec", "-i", f"swarmbook-{params.cluster}-{node}"]
+    label = f"label=com.docker.swarm.service.name={params.mariadb_cluster_name}_{node}"
+    container = subprocess.check_output([*machine, "docker", "ps", "-qf", label], input="", text=True).strip()
+    prefix = [*machine, "docker", "exec", "-i", container]
+    path = "/run/mysqld/mysqld.sock"
+    near, far = socket.socketpair()
+    relay = [*prefix, "socat", "-", f"UNIX-CONNECT:{path}"]
+    # In its own session, the relay survives Ctrl-C, so that the temporary databases can still be removed.
+    with subprocess.Popen(relay, stdin=far, stdout=far, start_new_session=True), near:
+        far.close()
+        with _session(defer_connect=True, init_command="SET time_zone = '+00:00'") as connection:
+            connection.connect(near)
+            yield Server(node, prefix, path, connection)
