@@ -21,7 +21,7 @@ from swarmbook.model.archive import (
     read_index,
 )
 from swarmbook.model.gtids import gtids_ahead_of
-from swarmbook.model.snapshots import Snapshot, retained_snapshots
+from swarmbook.model.snapshots import Snapshot, in_commit_order, retained_snapshots
 
 _TIME = (
     "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
@@ -320,6 +320,8 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     usable = [coverage for coverage in own if coverage.number <= target.number]
     if not usable:
         return Refusal(Obstacle.NO_BACKUP, own[0].earliest)
+    by_base = {coverage.base: coverage for coverage in usable}
+    usable = [by_base[base] for base in in_commit_order(list(by_base))]
     plan = usable[-1].plan_restore_to(target.number)
     others = [each for each in usable if each.base.history != usable[-1].base.history and target.number <= each.last]
     if isinstance(plan, Refusal) and others:
@@ -369,9 +371,10 @@ def expired_by_age(
     compromised node could push out the real backups by adding forged ones. The latest complete backup and the segments
     after it are kept at any age.
     """
-    latest = max((item.time for item in snapshots if item.complete), default=None)
-    if latest is None:
+    complete = sorted((backup for backup in snapshots if backup.complete), key=lambda backup: backup.time)
+    if not complete:
         return [], []
+    latest = in_commit_order(complete)[-1].time
     return (
         [item for item in snapshots if item.time < min(backups_from, latest)],
         [item for item in segments if item.time < min(logs_from, latest)],

@@ -194,12 +194,30 @@ def _parse_time(text: str) -> datetime:
     return local.astimezone(timezone.utc)
 
 
+def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
+    """Reorder backups that are sorted by time, so that those of each history are sorted by position.
+
+    The two orders differ if a clock was wrong. Backups of version 0.1.0 keep their places, because that version could
+    reuse positions.
+    """
+    places: dict[tuple[str, str], list[int]] = {}
+    for place, backup in enumerate(snapshots):
+        if backup.token and re.fullmatch(r"[^:]+:[0-9]+", backup.position):
+            places.setdefault((backup.owner, backup.history), []).append(place)
+    ordered = list(snapshots)
+    for by_time in places.values():
+        by_position = sorted(by_time, key=lambda place: int(snapshots[place].position.partition(":")[2]))
+        for new_place, old_place in zip(by_time, by_position):
+            ordered[new_place] = snapshots[old_place]
+    return ordered
+
+
 def select_snapshot(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> Snapshot | None:
     """Select a complete backup, or return None if there is no unique match.
 
     ``wanted`` is ``latest`` for the latest backup of ``owner``, or an ID prefix, which matches backups of any owner.
     """
-    complete = [backup for backup in snapshots if backup.complete]
+    complete = [backup for backup in in_commit_order(snapshots) if backup.complete]
     if wanted == "latest":
         return next((backup for backup in reversed(complete) if backup.owner == owner), None)
     matches = [backup for backup in complete if backup.id.startswith(wanted)]

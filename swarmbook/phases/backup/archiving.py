@@ -85,7 +85,8 @@ def archived(book: Book, patience_s: float) -> list[Check]:
 
 def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[Coverage]:
     """Return the backups from which the archived logs can be replayed, oldest first."""
-    coverages = coverage_of(contents.snapshots, contents.segments, owner_of(book))
+    backups = contents.until(datetime.now(timezone.utc)).snapshots
+    coverages = coverage_of(backups, contents.segments, owner_of(book))
     if usable := base_backups(coverages, log, book.params.archive_days):
         return usable
     own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]

@@ -22,6 +22,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.snapshots import Snapshot, select_snapshot
+from swarmbook.phases.backup.step import backup_taken_by
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
@@ -72,7 +73,7 @@ def prove(book: Book) -> Table | list[Check]:
         return Table(["test restore"], [["skipped, because backup_verify is false"]])
     restic = repository_of(book)
     contents = contents_of(book, days=0) or Contents()
-    snapshot = select_snapshot(contents.snapshots, "latest", owner_of(book))
+    snapshot = backup_taken_by(book, contents) or select_snapshot(contents.snapshots, "latest", owner_of(book))
     if snapshot is None:
         raise OutOfOrder(
             "there is no backup to run a test restore on",

@@ -7,6 +7,7 @@ import secrets
 import time
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
+from weakref import WeakKeyDictionary
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, WorldError
@@ -35,7 +36,7 @@ from swarmbook.model.archive import Segment, superseded_segments
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import expired_by_age, expired_by_policy
-from swarmbook.model.snapshots import Snapshot
+from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params
 from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
@@ -45,6 +46,9 @@ from swarmbook.ssh.probe import Probe, line
 _PIPE = "backup.stream"
 #: The number of trailing characters of mariadb-backup's output to include in an error.
 _MAX_OUTPUT_CHARS = 2000
+#: The token of the backup that each open notebook has taken. A date cannot identify that backup, because other
+#: snapshots may come from a scheduler, or from a time when the clock was wrong.
+_TOKENS: WeakKeyDictionary[Book, str] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
@@ -52,13 +56,14 @@ class RepositoryState:
     """The state of the repository, and the member to back up.
 
     Args:
-        notebook_opened: When this notebook was opened. A newer snapshot counts as this run's backup.
+        notebook_opened: When this notebook was opened. Ages are measured from this time.
         snapshots: All swarmbook backups in the repository, oldest first.
         source: The node whose member supplies the backup.
         container: That member's container.
         owner: The owner tag of this cluster's snapshots.
         check_errors: The errors from ``restic check``, which runs once a backup exists.
         unreplicated_tables: Tables whose rows a backup of one member may lack.
+        token: The token of the backup that this notebook has taken, if it has taken one.
     """
 
     repository: str
@@ -72,6 +77,7 @@ class RepositoryState:
     check_errors: str = ""
     unreplicated_tables: tuple[str, ...] = ()
     takes_backup: bool = True
+    token: str | None = None
 
     @property
     def superseded(self) -> list[Segment]:
@@ -85,9 +91,10 @@ class RepositoryState:
 
     @property
     def current_backup(self) -> Snapshot | None:
-        """The backup taken since this notebook was opened, or the latest backup if this run takes none."""
-        complete = (each for each in reversed(self.own_backups) if each.complete)
-        return next((each for each in complete if each.time >= self.notebook_opened or not self.takes_backup), None)
+        """The backup that this notebook has taken, or the latest backup if it takes none."""
+        if not self.takes_backup:
+            return select_snapshot(self.snapshots, "latest", self.owner)
+        return _backup_with_token(self.own_backups, self.token)
 
     def expired_entries(self, params: Params) -> tuple[list[Snapshot], list[Segment]]:
         """Return the backups and segments that expire by age."""
@@ -101,6 +108,15 @@ class RepositoryState:
             self.notebook_opened - timedelta(days=params.backup_days),
             self.notebook_opened - logs,
         )
+
+
+def _backup_with_token(backups: list[Snapshot], token: str | None) -> Snapshot | None:
+    return next((backup for backup in backups if backup.complete and backup.token == token), None)
+
+
+def backup_taken_by(book: Book, contents: Contents) -> Snapshot | None:
+    """Return the backup that this notebook has taken, if the repository lists it as complete."""
+    return _backup_with_token(contents.snapshots, _TOKENS.get(book))
 
 
 @look(hosts=0)
@@ -129,7 +145,7 @@ class TakeBackup(Step[RepositoryState, Params]):
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = RepositoryState(
             repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.segments),
-            owner=owner_of(book), takes_backup=not params.backup_maintain,
+            owner=owner_of(book), takes_backup=not params.backup_maintain, token=_TOKENS.get(book),
         )  # fmt: skip
         if not seen.takes_backup:
             return replace(seen, check_errors=repository_of(book).check())
@@ -178,9 +194,12 @@ class TakeBackup(Step[RepositoryState, Params]):
                 restic.forget(_ids_to_forget(*seen.expired_entries(wanted)))
             elif todo.take(Action.FORGET_BACKUPS):
                 contents = contents_of(book) or Contents()
+                # Backups with later dates must not displace the new backup. They stay until those dates have passed.
+                taken = backup_taken_by(book, contents)
+                candidates = contents.until(taken.time).snapshots if taken else contents.snapshots
                 start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
                 backups, segments = expired_by_policy(
-                    contents.snapshots, contents.segments, seen.owner, wanted.backup_keep, start
+                    candidates, contents.segments, seen.owner, wanted.backup_keep, start
                 )
                 restic.forget(list(dict.fromkeys([*ids, *_ids_to_forget(backups, segments)])))
             else:
@@ -200,6 +219,11 @@ class TakeBackup(Step[RepositoryState, Params]):
                 Check("here", "size and time", "measured", _size_and_speed(taken), taken.size > 0),
                 Check("here", "position", "known", taken.position or "unknown", bool(taken.position)),
             ]
+            if later := [
+                backup.short_id for backup in seen.own_backups if backup.complete and backup.time > taken.time
+            ]:
+                name = "WARNING: backups with a later date"
+                rows.append(Check("here", name, "none, unless a clock was wrong", ", ".join(later), True))
         complete_count = sum(each.complete for each in seen.own_backups)
         rows.append(equal("here", "restic's check of the repository", "no errors", seen.check_errors or "no errors"))
         rows.append(Check(
@@ -319,6 +343,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
             raise _backup_error(node, str(error)) from None
 
     result = restic.back_up(template, copy)
+    _TOKENS[book] = token
     record_repository_use(book)
     publish_metric(book, node, BackupMetric.TAKEN, result.time)
 

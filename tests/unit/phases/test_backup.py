@@ -278,9 +278,16 @@ def test_the_backup_source_is_the_last_synced_member_that_is_not_the_writer() ->
         choose_backup_source({"sw1": reader, "sw2": joiner}, 2, "sw1")
 
 
+TAKEN = snapshot(1, token="this run")
+
+
 def backups(*snapshots: Snapshot, **other: Any) -> RepositoryState:
     return RepositoryState(
-        "/b", notebook_opened=NOW, snapshots=snapshots, owner="lab/galera", **{"exists": True, "source": "sw3", **other}
+        "/b",
+        notebook_opened=NOW,
+        snapshots=snapshots,
+        owner="lab/galera",
+        **{"exists": True, "source": "sw3", "token": TAKEN.token, **other},
     )
 
 
@@ -292,7 +299,7 @@ def test_the_backup_plan_includes_repository_creation_and_cleanup_only_when_need
         Action.FORGET_BACKUPS,
     ]
     assert plan(Params(backup_keep=""), backups(snapshot(-1))) == [Change("sw3", Action.BACKUP, ("/b",))]
-    assert plan(Params(), backups(snapshot(1))) == [], "this run has already taken a backup"
+    assert plan(Params(), backups(TAKEN)) == [], "this run has already taken a backup"
     broken = snapshot(2, complete=False)
     assert Change("here", Action.REMOVE_BROKEN, (broken.short_id,)) in plan(Params(), backups(broken))
     assert not any(
@@ -304,10 +311,10 @@ def test_verify_reports_a_missing_backup_a_damaged_repository_and_incomplete_sna
     def failed(seen: RepositoryState) -> list[str]:
         return [check.name for check in TakeBackup().verify(Params(), seen) if not check.ok]
 
-    assert failed(backups(snapshot(1))) == []
+    assert failed(backups(TAKEN)) == []
     assert failed(backups(snapshot(-1))) == ["the backup"]
-    assert failed(backups(snapshot(1), check_errors="pack missing")) == ["restic's check of the repository"]
-    assert failed(backups(snapshot(1), snapshot(2, complete=False))) == ["snapshots of this cluster"]
+    assert failed(backups(TAKEN, check_errors="pack missing")) == ["restic's check of the repository"]
+    assert failed(backups(TAKEN, snapshot(2, complete=False))) == ["snapshots of this cluster"]
 
 
 def test_the_repository_address_resolves_relative_to_the_project(open_book: Callable[..., Book], home: Path) -> None:

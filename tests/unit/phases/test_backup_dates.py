@@ -1,0 +1,80 @@
+"""Backups, retention and the choice of the latest backup, after a clock was wrong."""
+
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+from types import SimpleNamespace
+
+import pytest
+
+from swarmbook.components.backup.restic import Contents
+from swarmbook.model.change import Action
+from swarmbook.model.pitr import expired_by_age
+from swarmbook.model.snapshots import Snapshot, select_snapshot
+from swarmbook.phases.backup import step
+
+NOW = datetime.now(timezone.utc)
+OWNER = "lab/galera"
+
+
+def backup(seqno, *, days, history="a"):
+    name = f"{history}{seqno}"
+    date = NOW + timedelta(days=days)
+    return Snapshot(name, date, "lab", "galera", position=f"{history}:{seqno}", complete=True, token=name)
+
+
+class Repository:
+    def __init__(self, *snapshots):
+        self.snapshots = list(snapshots)
+
+    def contents(self, *arguments, **options):
+        return Contents(sorted(self.snapshots, key=lambda snapshot: snapshot.time))
+
+    def back_up(self, template, produce):
+        self.snapshots.append(replace(backup(10, days=0), token=template.token))
+        return self.snapshots[-1]
+
+    def forget(self, ids):
+        self.snapshots = [snapshot for snapshot in self.snapshots if snapshot.id not in ids]
+
+    def check(self):
+        return ""
+
+
+def test_a_backup_from_the_future_neither_counts_as_the_new_backup_nor_displaces_it(open_book, monkeypatch):
+    repository = Repository(backup(8, days=-1), backup(9, days=1))
+    monkeypatch.setattr(step, "repository_of", lambda book: repository)
+    monkeypatch.setattr(step, "contents_of", repository.contents)
+    monkeypatch.setattr(step, "ask_agents", lambda *_, **__: {"sw1": SimpleNamespace(container="c")})
+    monkeypatch.setattr(step, "writer_among", lambda *_: "")
+    monkeypatch.setattr(step, "choose_backup_source", lambda *_: "sw1")
+    monkeypatch.setattr(step, "publish_metric", lambda *_: None)
+    book = open_book("26", backup_keep="1 last")
+
+    before = step.take.observe(book)
+    changes = step.take.plan(book.params, before)
+    assert changes[0].action is Action.BACKUP
+    step.take.apply(book, book.params, before, changes)
+
+    after = step.take.observe(book)
+    assert [snapshot.id for snapshot in after.snapshots] == ["a10", "a9"]
+    assert after.current_backup.id == "a10"
+    assert step.take.plan(book.params, after) == []
+
+
+@pytest.mark.parametrize(
+    ("snapshots", "latest"),
+    [
+        ([backup(10, days=0), backup(9, days=1)], "a10"),
+        ([backup(10, days=-900), backup(9, days=-1)], "a10"),
+        ([backup(10, days=-2), backup(3, days=-1, history="b")], "b3"),
+        ([replace(backup(10, days=-2), token=""), backup(3, days=-1)], "a3"),
+    ],
+    ids=["clock was ahead", "clock is behind", "after a restore", "position from 0.1.0"],
+)
+def test_the_latest_backup_has_the_most_commits_of_the_latest_history(snapshots, latest):
+    assert select_snapshot(snapshots, "latest", OWNER).id == latest
+
+
+def test_the_backup_with_the_most_commits_never_expires_by_age():
+    snapshots = [backup(8, days=-50), backup(10, days=-40), backup(9, days=300)]
+    assert expired_by_age(snapshots, [], NOW, NOW) == (snapshots[:1], [])
