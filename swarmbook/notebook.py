@@ -88,7 +88,9 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         path = None if headless else _running_notebook_path(namespace)
         own = _user_notebook(phase, path, injected if headless else None)
         file = _parameter_file(namespace) if interactive else None
-        saved = load_params(file, notebook=own.path if own else None) if file else None
+        saved = None
+        if file:
+            saved = load_params(file, notebook=own.path if own else None)
         if own is None:
             params, changed = params_from_namespace(phase, namespace, saved), changed_in(phase, namespace)
         else:
@@ -235,9 +237,8 @@ def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
         # The example commands are optional, so an unreadable notebook is not an error.
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
-    originals, adapted = (
-        _SHELL_BLOCK.findall(each) for each in (text, adapt_examples(text, params.model_dump(), file))
-    )
+    originals = _SHELL_BLOCK.findall(text)
+    adapted = _SHELL_BLOCK.findall(adapt_examples(text, params.model_dump(), file))
     return [new.rstrip() for old, new in zip(originals, adapted) if new != old]
 
 
@@ -271,5 +272,6 @@ def warm(*numbers: str) -> None:
     import fabric  # noqa: F401
     import pymysql  # noqa: F401
 
-    for module in {step.module for number in numbers or PHASES for step in phase_of(number).steps}:
-        importlib.import_module(f"swarmbook.phases.{module}")
+    for number in numbers or PHASES:
+        for step in phase_of(number).steps:
+            importlib.import_module(f"swarmbook.phases.{step.module}")

@@ -76,11 +76,10 @@ class Run:
         """One row per change that a step started: notebook, step, host, change and confirmation."""
         import pandas
 
-        rows = [
-            (step.number, step.heading, change.host, change.sentence, change.word)
-            for step in self.record.steps
-            for change in step.planned
-        ]
+        rows = []
+        for step in self.record.steps:
+            for change in step.planned:
+                rows.append((step.number, step.heading, change.host, change.sentence, change.word))
         return pandas.DataFrame(rows, columns=_CHANGE_COLUMNS)
 
     def __repr__(self) -> str:

@@ -74,11 +74,7 @@ def code_for_message(foreign: str) -> Code | None:
     """
     if not foreign:
         return None
-    return next(
-        (
-            failure.codes[0]
-            for failure in catalog_entries()
-            if any(re.search(pattern, foreign, re.IGNORECASE) for pattern in failure.foreign)
-        ),
-        None,
-    )
+    for failure in catalog_entries():
+        if any(re.search(pattern, foreign, re.IGNORECASE) for pattern in failure.foreign):
+            return failure.codes[0]
+    return None

@@ -45,9 +45,14 @@ def _library_group(packages: str, error: type[SwarmbookError], code: Code, what:
 
 #: An exception is matched by the package of its class, or else by the package of the code that raised it.
 LIBRARY_GROUPS = (
-    _library_group("docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"),
     _library_group(
-        "paramiko fabric invoke nacl bcrypt", HostUnreachable, Code.CONNECTION_BROKE, "an SSH connection failed",
+        "docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"
+    ),
+    _library_group(
+        "paramiko fabric invoke nacl bcrypt",
+        HostUnreachable,
+        Code.CONNECTION_BROKE,
+        "an SSH connection failed",
         "swarmbook status PARAMS",
     ),
     _library_group(
@@ -57,32 +62,49 @@ LIBRARY_GROUPS = (
         "SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "the SoftLayer client failed", "slcli account summary"
     ),
     _library_group(
-        "libcloud", ProviderError, Code.PROVIDER_FAILED, "the EC2 client (libcloud) failed",
+        "libcloud",
+        ProviderError,
+        Code.PROVIDER_FAILED,
+        "the EC2 client (libcloud) failed",
         "aws sts get-caller-identity",
     ),
     _library_group(
-        "requests urllib3 http urllib ssl socket", WorldError, Code.NO_ANSWER, "a service did not respond",
+        "requests urllib3 http urllib ssl socket",
+        WorldError,
+        Code.NO_ANSWER,
+        "a service did not respond",
         "run it again; swarmbook status PARAMS",
     ),
     _library_group(
         "yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic "
         "pydantic_core pyexpat jsonschema zstandard",
-        WorldError, Code.NOT_UNDERSTOOD, "a file or response has an invalid format",
+        WorldError,
+        Code.NOT_UNDERSTOOD,
+        "a file or response has an invalid format",
         "restore the file, or check the program that wrote it",
     ),
     _library_group(
-        "nbformat nbclient papermill jupyter_client zmq", WorldError, Code.NOTEBOOK_FAILED,
-        "a notebook or its kernel failed", "for a traceback, run: swarmbook --debug run PARAMS",
+        "nbformat nbclient papermill jupyter_client zmq",
+        WorldError,
+        Code.NOTEBOOK_FAILED,
+        "a notebook or its kernel failed",
+        "for a traceback, run: swarmbook --debug run PARAMS",
     ),
     _library_group(
-        "subprocess", WorldError, Code.PROGRAM_FAILED, "a program on this computer failed",
+        "subprocess",
+        WorldError,
+        Code.PROGRAM_FAILED,
+        "a program on this computer failed",
         "run the program manually and check its output",
     ),
     _library_group(
-        "filelock", WorldError, Code.FILE_FAILED, "a local file cannot be locked",
+        "filelock",
+        WorldError,
+        Code.FILE_FAILED,
+        "a local file cannot be locked",
         "wait for the process that holds the lock, then run again",
     ),
-)  # fmt: skip
+)
 
 
 def _packages_of(error: BaseException) -> Iterator[str]:

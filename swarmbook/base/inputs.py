@@ -47,7 +47,10 @@ class BadInput(ValueError):
 
 def join_truncated(items: Sequence[object], separator: str = "\n") -> str:
     """Join items for a message of bounded length, and count the items that are left out."""
-    shown = ["\n".join(truncate(line, 400) for line in str(item).split("\n")[:2]) for item in items[:_MAX_LISTED_ITEMS]]
+    shown = []
+    for item in items[:_MAX_LISTED_ITEMS]:
+        first_lines = str(item).split("\n")[:2]
+        shown.append("\n".join(truncate(line, 400) for line in first_lines))
     more = len(items) - len(shown)
     return separator.join([*shown, f"and {more:,} more"] if more else shown)
 

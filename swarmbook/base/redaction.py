@@ -97,12 +97,12 @@ def pem_fragments(text: str) -> set[str]:
         )
         if len(body) >= _FRAGMENT_LENGTH:
             pieces.add(body[-_FRAGMENT_LENGTH:])
-    # Omit the fragments that encode the key type, which is not secret and appears in every certificate.
-    return {
-        piece
-        for piece in pieces
-        if len(piece) > _FRAGMENT_LENGTH or not any(word in piece for word in ("KoZIzj0", "qGSM49", "hkjOP"))
-    }
+    return {piece for piece in pieces if not _encodes_key_type(piece)}
+
+
+def _encodes_key_type(fragment: str) -> bool:
+    """Tell whether a fragment encodes the key type, which is not secret and appears in every certificate."""
+    return len(fragment) <= _FRAGMENT_LENGTH and any(word in fragment for word in ("KoZIzj0", "qGSM49", "hkjOP"))
 
 
 def _strip_public_key(body: str) -> str:

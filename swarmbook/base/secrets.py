@@ -45,7 +45,7 @@ __all__ = [
     "resolve",
     "token",
     "watch_cluster_folder",
-]  # fmt: skip
+]
 
 #: The pattern of a reference, in pydantic's regular expression syntax. It accepts the same paths as
 #: :mod:`swarmbook.params.kinds`.

@@ -72,8 +72,11 @@ def natural_sort_key(name: str) -> list[str | int]:
 
 def _increment_last_number(name: str) -> str:
     """Return the name with its last number incremented, or an empty string if it has no number."""
-    found = re.fullmatch(r"(.*?)([0-9]+)([^0-9]*)", name)
-    return f"{found[1]}{int(found[2]) + 1:0{len(found[2])}}{found[3]}" if found else ""
+    match = re.fullmatch(r"(.*?)([0-9]+)([^0-9]*)", name)
+    if not match:
+        return ""
+    prefix, number, suffix = match.groups()
+    return f"{prefix}{int(number) + 1:0{len(number)}}{suffix}"
 
 
 def format_size(size: float) -> str:

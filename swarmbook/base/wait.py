@@ -102,8 +102,9 @@ def wait_for(
                     advance = ""
             left = deadline - now
             if left <= 0:
+                qualifier = " without progress" if deadline > started + timeout_s else ""
                 raise WaitTimeout(
-                    f"timed out after {timeout_s:g} s{' without progress' * (deadline > started + timeout_s)} waiting for: {what}",
+                    f"timed out after {timeout_s:g} s{qualifier} waiting for: {what}",
                     where=where,
                     seen=str(state),
                     next=next,

@@ -88,7 +88,9 @@ class Book:
         self.checks_only = False
         #: Whether a person is running the notebook, in JupyterLab or an editor.
         self.interactive = False
-        self._in_observe = self._in_look = self._command_trusted = False
+        self._in_observe = False
+        self._in_look = False
+        self._command_trusted = False
         #: Whether the book has no cluster, and works on the hosts in the `hosts` parameter instead.
         self.standalone = False
         self._opened_services: Services | None = None
@@ -314,7 +316,12 @@ class Book:
 
         if self._read_only and not self._in_observe:
             raise ChangeRefused("a plan or a verification runs commands only in a step; move this call into a step")
-        names = self.ready() if hosts is None else [hosts] if isinstance(hosts, str) else list(hosts)
+        if hosts is None:
+            names = self.ready()
+        elif isinstance(hosts, str):
+            names = [hosts]
+        else:
+            names = list(hosts)
         if self._read_only:  # A plan skips the nodes that do not exist yet.
             names = self.ready(names)
         if unknown := [name for name in names if name not in self.params.nodes]:
@@ -325,7 +332,9 @@ class Book:
                 code=Code.NODE_UNKNOWN,
             )
         data = input.reveal() if isinstance(input, Secret) else input
-        flow = CommandStreams(sent=None if data is None else [data.encode() if isinstance(data, str) else data])
+        if isinstance(data, str):
+            data = data.encode()
+        flow = CommandStreams(sent=None if data is None else [data])
         # Trust the command to be read-only if a step runs it in observe(), just as a probe is trusted.
         with self._with_flag("_command_trusted"):
             outputs = self.fleet.each(

@@ -32,12 +32,17 @@ def build_review(notebook: UserNotebook, stored: Mapping[str, Any], cluster: Clu
     given = notebook_values(notebook, stored, cluster.name)
     # pformat sorts dictionary keys, so the values appear in the same order as in the plan file.
     values |= {name: pprint.pformat(value, width=sys.maxsize) for name, value in given.items()}
-    parts = [(f"cell {c.number}{''.join(f' [{tag}]' for tag in c.tags)}", c.source) for c in notebook.cells]
-    parts += [(str(m.relative_to(notebook.path.parent)), m.read_text("utf-8", "replace")) for m in notebook.modules]
-    # Indent the code, so that a line of code cannot imitate a heading in the review.
-    source = [
-        line for title, code in parts for line in (f"{title}:", *(f"    {each}" for each in mask(code).splitlines()))
-    ]
+    parts = []
+    for cell in notebook.cells:
+        tags = "".join(f" [{tag}]" for tag in cell.tags)
+        parts.append((f"cell {cell.number}{tags}", cell.source))
+    for module in notebook.modules:
+        parts.append((str(module.relative_to(notebook.path.parent)), module.read_text("utf-8", "replace")))
+    source = []
+    for title, code in parts:
+        source.append(f"{title}:")
+        # Indent the code, so that a line of code cannot imitate a heading in the review.
+        source += [f"    {line}" for line in mask(code).splitlines()]
     return Review({name: mask(value) for name, value in values.items()}, notebook.unknown_cells, source)
 
 

@@ -28,9 +28,10 @@ class PlannedBook(Book):
     def __init__(self, phase: str, params: Params, cluster: Cluster) -> None:
         super().__init__(phase, params, cluster=cluster)
         self.ahead = Forecast()
-        #: Two flags for planning a user's notebook. `observing` is true while one of its steps is being planned.
-        #: `incomplete` is true once a cell has received a placeholder instead of a step's real result.
-        self.observing = self.incomplete = False
+        #: True while a step of a user's notebook is being planned.
+        self.observing = False
+        #: True once a cell of a user's notebook has received a placeholder instead of a step's real result.
+        self.incomplete = False
 
     def plans(self, step: Step[Any, Any] | None) -> StepResult:
         """Plan a user's step instead of running it, and return an empty result. ``step`` is None for a check."""

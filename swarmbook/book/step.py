@@ -159,19 +159,9 @@ class Step(ABC, Generic[Seen, Wanted]):
         """
         if (planned := book.plans(self)) is not None:
             return planned
-        execution = _Execution(book)
         if book.checks_only:
-            with execution, book.asking(), book.cluster.read_only():
-                seen = self.observe(book)
-                wanted = self.want(book, seen)
-                pending = [
-                    Check(c.host, "pending change", "none", sentence(c), False) for c in changes_of(self, wanted, seen)
-                ]
-                table = CheckTable(
-                    [*pending, *_checks_of(self, wanted, seen)],
-                    f"swarmbook run PARAMS --only {shell_quoted(book.phase)}",
-                )
-            return execution.result((), table, self.hosts(book), looked=True)
+            return self._check_without_applying(book)
+        execution = _Execution(book)
         with execution:
             done, wanted, seen = self._run_round(book, enforced_plan())
             checks = _checks_of(self, wanted, seen)
@@ -196,33 +186,44 @@ class Step(ABC, Generic[Seen, Wanted]):
             return contextlib.nullcontext()
         return lock_nodes(book, what)
 
-    def _run_round(self, book: Book, held: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
+    def _check_without_applying(self, book: Book) -> StepResult:
+        """Verify the current state, and report each pending change as a failed check."""
+        execution = _Execution(book)
+        with execution, book.asking(), book.cluster.read_only():
+            seen = self.observe(book)
+            wanted = self.want(book, seen)
+            checks = [
+                Check(change.host, "pending change", "none", sentence(change), False)
+                for change in changes_of(self, wanted, seen)
+            ]
+            checks += _checks_of(self, wanted, seen)
+            table = CheckTable(checks, f"swarmbook run PARAMS --only {shell_quoted(book.phase)}")
+        return execution.result((), table, self.hosts(book), looked=True)
+
+    def _run_round(self, book: Book, approved: Plan | None = None) -> tuple[list[Change], Wanted, Seen]:
         with book.asking():
             seen = self.observe(book)
         with book.cluster.staged() as commit_staged:
             wanted = self.want(book, seen)
             changes = changes_of(self, wanted, seen)
-            if held is not None:
-                refuse_plan_mismatch(held, book.phase, self.name, held.mismatch(book.phase, self.name, changes))
-            if changes:
-                confirm(book, changes)
-                book.transcript.record_plan(self.name, [(change, sentence(change)) for change in changes])
-                with (
-                    book.cluster.lock(what := f"{book.phase}: {plan_title(self.name)}"),
-                    self._lock_nodes(book, what),
-                ):
-                    commit_staged()
-                    try:
-                        new_state = self.apply(book, wanted, seen, changes)
-                    finally:
-                        invalidate()
-        if changes:
-            if new_state is None:
-                with book.asking():
-                    new_state = self.observe(book)
-            seen = new_state
-            wanted = self.want(book, seen)
-        return changes, wanted, seen
+            if approved is not None:
+                mismatch = approved.mismatch(book.phase, self.name, changes)
+                refuse_plan_mismatch(approved, book.phase, self.name, mismatch)
+            if not changes:
+                return changes, wanted, seen
+            confirm(book, changes)
+            book.transcript.record_plan(self.name, [(change, sentence(change)) for change in changes])
+            purpose = f"{book.phase}: {plan_title(self.name)}"
+            with book.cluster.lock(purpose), self._lock_nodes(book, purpose):
+                commit_staged()
+                try:
+                    new_state = self.apply(book, wanted, seen, changes)
+                finally:
+                    invalidate()
+        if new_state is None:
+            with book.asking():
+                new_state = self.observe(book)
+        return changes, self.want(book, new_state), new_state
 
 
 @dataclass(frozen=True)
@@ -277,7 +278,11 @@ def look(
     """
 
     def count(book: Book) -> int:
-        return len(book.params.nodes) if hosts is None else hosts if isinstance(hosts, int) else hosts(book)
+        if hosts is None:
+            return len(book.params.nodes)
+        if isinstance(hosts, int):
+            return hosts
+        return hosts(book)
 
     def decorate(work: Callable[[Book], Table | list[Check]]) -> Look:
         step = Look(work, count, traces, sentence)
@@ -360,21 +365,23 @@ class _Execution:
         if result.failed:
             display(result)
             assert isinstance(shown, CheckTable)
-            phase = phase_of(book.phase)
-            if phase.kind is Kind.USER:
-                shown.raise_for_failures(
-                    f"fix the cause, then: swarmbook run PARAMS --only {shell_quoted(book.phase)}" if book.phase else ""
-                )
-            notebook = phase.file.removesuffix(".ipynb")
-            # Do not suggest repeating a read-only notebook, because the same checks would fail again.
-            shown.raise_for_failures(
-                f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
-                if phase.only_verifies
-                else f"review the step's commands and output in {notebook}; then: swarmbook run PARAMS --from {book.phase}"
-            )
+            shown.raise_for_failures(_advice_for_failed_checks(book.phase))
         # Display the result explicitly. The record is built from a cell's outputs, and a user's cell may discard the
         # return value.
         if book.notebook is not None:
             display(result)
             return Displayed(**vars(result))
         return result
+
+
+def _advice_for_failed_checks(number: str) -> str:
+    if not number:  # a script has no notebook to repeat
+        return ""
+    phase = phase_of(number)
+    if phase.kind is Kind.USER:
+        return f"fix the cause, then: swarmbook run PARAMS --only {shell_quoted(number)}"
+    notebook = phase.file.removesuffix(".ipynb")
+    # Do not suggest repeating a read-only notebook, because the same checks would fail again.
+    if phase.only_verifies:
+        return f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
+    return f"review the step's commands and output in {notebook}; then: swarmbook run PARAMS --from {number}"

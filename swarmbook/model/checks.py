@@ -80,9 +80,11 @@ def alike(checks: Iterable[Check]) -> list[tuple[str, Check]]:
         For each row, the hosts' names and a check that represents them.
     """
     groups: dict[tuple[bool, str, str, str], list[Check]] = {}
-    found = list(checks)
-    names = {name: position for position, name in enumerate(dict.fromkeys(check.name for check in found))}
-    for check in sorted(found, key=lambda check: (check.ok, names[check.name])):
+    checks = list(checks)
+    positions: dict[str, int] = {}
+    for check in checks:
+        positions.setdefault(check.name, len(positions))
+    for check in sorted(checks, key=lambda check: (check.ok, positions[check.name])):
         groups.setdefault((check.ok, check.name, check.wanted, check.seen), []).append(check)
     singles: dict[str, list[Check]] = {}
     for group in groups.values():
@@ -120,7 +122,9 @@ class Table:
 
     def __init__(self, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
         self.columns = list(columns)
-        self.rows = [[mask(sanitize_text(str(cell))) for cell in row] for row in rows]
+        self.rows: list[list[str]] = []
+        for row in rows:
+            self.rows.append([mask(sanitize_text(str(cell))) for cell in row])
 
     @property
     def frame(self) -> pandas.DataFrame:
@@ -142,17 +146,17 @@ class Table:
         Args:
             width: The maximum line length; 0 for no limit.
         """
-        lines = [self.columns, *self.rows]
-        widths = [max(len(line[i]) for line in lines) for i in range(len(self.columns))]
+        rows = [self.columns, *self.rows]
+        widths = []
+        for column in range(len(self.columns)):
+            widths.append(max(len(row[column]) for row in rows))
         if 0 < width < sum(widths) + 2 * (len(widths) - 1):
-            label = max(map(len, self.columns[1:]), default=0)
-            return "\n".join(
-                "\n".join(
-                    [first, *(f"  {name:<{label}}  {cell}" for name, cell in zip(self.columns[1:], rest) if cell)]
-                )
-                for first, *rest in self.rows
-            )
-        return "\n".join("  ".join(cell.ljust(width) for cell, width in zip(line, widths)).rstrip() for line in lines)
+            return _text_blocks(self.columns, self.rows)
+        lines = []
+        for row in rows:
+            padded = [cell.ljust(column_width) for cell, column_width in zip(row, widths)]
+            lines.append("  ".join(padded).rstrip())
+        return "\n".join(lines)
 
     def to_html(self) -> Markup:
         """Render the rows as an HTML table."""
@@ -163,6 +167,16 @@ class Table:
 
     def _repr_html_(self) -> str:
         return self.to_html()
+
+
+def _text_blocks(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    labels = columns[1:]
+    label_width = max(map(len, labels), default=0)
+    lines = []
+    for heading, *cells in rows:
+        lines.append(heading)
+        lines += [f"  {label:<{label_width}}  {cell}" for label, cell in zip(labels, cells) if cell]
+    return "\n".join(lines)
 
 
 #: JupyterLab right-aligns table cells by default, which suits only numbers.
@@ -176,16 +190,13 @@ def _html(columns: Sequence[str], rows: Iterable[tuple[Sequence[str], str]]) -> 
     a label.
     """
     head = tag("tr", *(tag("th", column, style=_LEFT_ALIGNED) for column in columns))
-    lines = (
-        tag(
-            "tr",
-            *(
-                tag("td", cell, style=_LEFT_ALIGNED if position else first, data_c=column)
-                for position, (cell, column) in enumerate(zip(cells, columns))
-            ),
-        )
-        for cells, first in rows
-    )
+    lines = []
+    for cells, first_style in rows:
+        elements = []
+        for position, (cell, column) in enumerate(zip(cells, columns)):
+            style = _LEFT_ALIGNED if position else first_style
+            elements.append(tag("td", cell, style=style, data_c=column))
+        lines.append(tag("tr", *elements))
     return tag("table", tag("thead", head), tag("tbody", *lines), class_="stack")
 
 
@@ -225,10 +236,7 @@ class CheckTable(Table):
         return [check for check in self.checks if not check.ok]
 
     def to_json(self) -> list[dict[str, Any]]:
-        return [
-            {k: mask(sanitize_text(v)) if isinstance(v, str) else v for k, v in check.to_json().items()}
-            for check in self.checks
-        ]
+        return [_masked_json(check) for check in self.checks]
 
     def raise_for_failures(self, next: str) -> None:
         """Raise an error if any check failed.
@@ -253,3 +261,8 @@ class CheckTable(Table):
                 next=self._next or next,
                 code=min((c.code for c in self.failed), key=lambda code: code is Code.CHECK_FAILED),
             )
+
+
+def _masked_json(check: Check) -> dict[str, Any]:
+    data = check.to_json()
+    return {key: mask(sanitize_text(value)) if isinstance(value, str) else value for key, value in data.items()}

@@ -31,12 +31,14 @@ def _defines_step(node: ast.AST) -> bool:
 
 def classify_definitions(trees: Iterable[ast.Module]) -> dict[str, bool]:
     """Map each top-level function or step class, by name, to True for a step and False for a plain function."""
-    statements = (node for tree in trees for node in tree.body)
-    return {
-        node.name: _defines_step(node)
-        for node in statements
-        if isinstance(node, ast.FunctionDef) or (isinstance(node, ast.ClassDef) and _defines_step(node))
-    }
+    is_step = {}
+    for tree in trees:
+        for node in tree.body:
+            if isinstance(node, ast.FunctionDef):
+                is_step[node.name] = _defines_step(node)
+            elif isinstance(node, ast.ClassDef) and _defines_step(node):
+                is_step[node.name] = True
+    return is_step
 
 
 def has_known_effects(node: ast.AST, defined: Mapping[str, bool]) -> bool:
@@ -74,8 +76,13 @@ def uncalled_steps(cells: Mapping[int, ast.Module | str]) -> dict[int, list[str]
         >>> uncalled_steps({3: ast.parse("class Publish(Step): ..."), 4: ast.parse("step = Publish()")})
         {3: ['Publish']}
     """
-    statements = [(number, node) for number, cell in cells.items() if not isinstance(cell, str) for node in cell.body]
-    used = {word for cell in cells.values() if isinstance(cell, str) for word in re.findall(r"\w+", cell)}
+    statements: list[tuple[int, ast.stmt]] = []
+    used: set[str] = set()
+    for number, cell in cells.items():
+        if isinstance(cell, str):
+            used.update(re.findall(r"\w+", cell))
+        else:
+            statements += [(number, node) for node in cell.body]
     classes = {node.name for _, node in statements if isinstance(node, ast.ClassDef)}
     instances = []
     for _, node in statements:
@@ -88,7 +95,9 @@ def uncalled_steps(cells: Mapping[int, ast.Module | str]) -> dict[int, list[str]
                 instances.append((variable, call))
             case _:
                 used.update(_names_read(node))
-    used |= {name for variable, call in instances if variable in used for name in _names_read(call)}
+    used_constructors = [call for variable, call in instances if variable in used]
+    for constructor in used_constructors:
+        used.update(_names_read(constructor))
     uncalled: dict[int, list[str]] = {}
     for number, node in statements:
         if isinstance(node, (ast.ClassDef, ast.FunctionDef)) and _defines_step(node) and node.name not in used:

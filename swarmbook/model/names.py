@@ -43,4 +43,5 @@ def _built_in_names() -> Iterator[str]:
     yield from (word for name, word in vars(states).items() if name.isupper() and isinstance(word, str))
     for phase in PHASES.values():
         yield from (phase.file, phase.file.removesuffix(".ipynb"), phase.name, phase.kind.value)
-        yield from (word for step in phase.steps for word in step.function.split("."))
+        for step in phase.steps:
+            yield from step.function.split(".")

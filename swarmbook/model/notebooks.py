@@ -31,8 +31,14 @@ USER_NOTEBOOK_NUMBER = re.compile(r"[4-8]\d")
 #: The name of the notebook variable through which a run or a plan passes its context to ``open_book``.
 RUN_VARIABLE = "swarmbook_run"
 _PARAMETER_TYPES: Mapping[str, Any] = {
-    "str": str, "int": int, "float": float, "bool": bool, "list[str]": list[str], "list[int]": list[int], "Secret": str,
-}  # fmt: skip
+    "str": str,
+    "int": int,
+    "float": float,
+    "bool": bool,
+    "list[str]": list[str],
+    "list[int]": list[int],
+    "Secret": str,
+}
 #: The maximum size of a notebook file. It is high because saved outputs make notebooks large. It also applies to plan
 #: files, which contain the code of notebooks.
 MAX_BYTES = 256 << 20
@@ -75,16 +81,18 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
         found = sorted((root / "notebooks").glob(f"{name}_*.ipynb")) if USER_NOTEBOOK_NUMBER.fullmatch(name) else []
         if len(found) == 1:
             return found[0]
+        if found:
+            advice = "give each notebook its own number"
+        elif (root / "notebooks").is_dir():
+            advice = "to create a notebook: swarmbook new NAME"
+        else:
+            advice = _CHANGE_DIRECTORY_HINT
         raise UsageError(
             f"several notebooks have the number {name}" if found else f"there is no notebook with the number {name}",
             where=str(root / "notebooks"),
             wanted="a built-in notebook, or one file named NUMBER_NAME.ipynb with a number from 40 to 89",
             seen=", ".join(path.name for path in found),
-            next="give each notebook its own number"
-            if found
-            else "to create a notebook: swarmbook new NAME"
-            if (root / "notebooks").is_dir()
-            else _CHANGE_DIRECTORY_HINT,
+            next=advice,
             code=Code.NOTEBOOK_INVALID,
         )
     path = root / "notebooks" / PHASES[name].file if name in PHASES else root / name
@@ -254,7 +262,11 @@ class UserNotebook:
 
     def _plain_parameters(self) -> Iterator[tuple[str, DeclaredParameter]]:
         """Yield the names that the parameters cell assigns. As under papermill, the cell may contain any code."""
-        for statement in (each for cell in self.cells if "parameters" in cell.tags for each in self._statements(cell)):
+        statements: list[ast.stmt] = []
+        for cell in self.cells:
+            if "parameters" in cell.tags:
+                statements += self._statements(cell)
+        for statement in statements:
             match statement:
                 case ast.AnnAssign(ast.Name(name), _, ast.expr() as value) | ast.Assign([ast.Name(name)], value):
                     default = None

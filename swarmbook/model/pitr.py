@@ -272,7 +272,9 @@ def plan_restore(
     before = [base for base in snapshots if base.complete and base.owner == owner and base.completed_at <= at]
     coverage = next((each for each in coverages if before and each.base is before[-1]), None)
     if coverage is None:
-        return Refusal(Obstacle.NO_GTID if before else Obstacle.NO_BACKUP, coverages[0].earliest if coverages else "")
+        obstacle = Obstacle.NO_GTID if before else Obstacle.NO_BACKUP
+        earliest = coverages[0].earliest if coverages else ""
+        return Refusal(obstacle, earliest)
     ends = [segment.position for segment in coverage.segments if segment.until and segment.until >= at]
     if not ends:
         return coverage.refusal_beyond_end()
@@ -280,7 +282,7 @@ def plan_restore(
         return Refusal(
             Obstacle.UNRECORDED,
             replace(coverage, segments=tuple(p for p in coverage.segments if p.until and p.until < at)).latest,
-        )  # fmt: skip
+        )
     plan = coverage.plan_restore_to(min(ends))
     return replace(plan, before=at) if isinstance(plan, RestorePlan) else plan
 
@@ -338,11 +340,10 @@ def expired_by_policy(
     arguments are as in :func:`coverage_of`.
     """
     own = [item for item in snapshots if item.complete and item.owner == owner]
-    coverages = [
-        each for each in coverage_of(own, segments, owner) if any(segment.time >= start for segment in each.segments)
-    ]
     needed: list[Coverage] = []
-    for coverage in coverages:
+    for coverage in coverage_of(own, segments, owner):
+        if not any(segment.time >= start for segment in coverage.segments):
+            continue
         last = needed[-1] if needed and needed[-1].base.history == coverage.base.history else None
         if last and coverage.base.completed_at <= start:
             needed[-1] = coverage

@@ -189,22 +189,18 @@ class Plan:
 
     def canonical(self) -> bytes:
         """Encode the plan in its canonical form."""
-        steps = [
-            {
-                "phase": s.phase, "step": s.step, "assumed": list(s.assumed), "unknown": s.unknown,
-                "changes": [change_to_json(change) for change in s.changes],
-            }
-            for s in self.steps
-        ]  # fmt: skip
-        costs = [
-            {"name": c.name, "what": c.what, "hourly": c.hourly, "monthly": c.monthly, "new": c.new}
-            | ({} if c.priced else {"priced": False})
-            for c in self.costs
-        ]
+        steps = [_step_to_json(step) for step in self.steps]
+        costs = [_cost_to_json(cost) for cost in self.costs]
         data = {
-            "format": FORMAT, "cluster": self.cluster, "swarmbook": self.swarmbook, "parameters": dict(self.parameters),
-            "notebooks": dict(self.notebooks), "steps": steps, "costs": costs, "partial": self.partial,
-        }  # fmt: skip
+            "format": FORMAT,
+            "cluster": self.cluster,
+            "swarmbook": self.swarmbook,
+            "parameters": dict(self.parameters),
+            "notebooks": dict(self.notebooks),
+            "steps": steps,
+            "costs": costs,
+            "partial": self.partial,
+        }
         # Omit these keys when they are empty, so that the plans of earlier releases keep their digests.
         if self.reviews:
             data["reviews"] = {name: asdict(review) for name, review in self.reviews.items()}
@@ -227,7 +223,11 @@ class Plan:
 
         A run that follows the partial plan can make only the approved changes in those steps.
         """
-        return replace(self, steps=tuple(s for s in self.steps if any(c.word for c in s.changes)), partial=True)
+        steps = []
+        for step in self.steps:
+            if any(change.word for change in step.changes):
+                steps.append(step)
+        return replace(self, steps=tuple(steps), partial=True)
 
     def save(self, path: str | Path) -> None:
         """Write the plan to a file."""
@@ -249,11 +249,42 @@ class Plan:
         # An approval is an upper bound, so a step may change fewer items than were approved. For example, after an
         # interrupted destroy, a stopping container may still exist when the next destroy is approved, and be gone when
         # that destroy runs.
-        return Mismatch(tuple(c for c in found.extra if not any(c.is_part_of(p) for p in planned.changes)))
+        unapproved = []
+        for change in found.extra:
+            if not any(change.is_part_of(approved) for approved in planned.changes):
+                unapproved.append(change)
+        return Mismatch(tuple(unapproved))
 
     def step(self, phase: str, name: str) -> PlannedStep | None:
         """Return the plan's entry for a step, or None."""
         return next((s for s in self.steps if (s.phase, s.step) == (phase, name)), None)
+
+
+def _step_to_json(step: PlannedStep) -> dict[str, Any]:
+    return {
+        "phase": step.phase,
+        "step": step.step,
+        "assumed": list(step.assumed),
+        "unknown": step.unknown,
+        "changes": [change_to_json(change) for change in step.changes],
+    }
+
+
+def _step_from_json(data: Mapping[str, Any]) -> PlannedStep:
+    return PlannedStep(
+        data["phase"],
+        data["step"],
+        tuple(change_from_json(change) for change in data["changes"]),
+        tuple(data["assumed"]),
+        data["unknown"],
+    )
+
+
+def _cost_to_json(cost: Cost) -> dict[str, Any]:
+    data = {"name": cost.name, "what": cost.what, "hourly": cost.hourly, "monthly": cost.monthly, "new": cost.new}
+    if not cost.priced:
+        data["priced"] = False
+    return data
 
 
 def change_to_json(change: Change) -> dict[str, object]:
@@ -293,16 +324,7 @@ def read_plan(path: Path) -> Plan:
     try:
         data = json.loads(raw)
         _FORMAT.require(data["format"], str(path))
-        steps = tuple(
-            PlannedStep(
-                s["phase"],
-                s["step"],
-                tuple(change_from_json(c) for c in s["changes"]),
-                tuple(s["assumed"]),
-                s["unknown"],
-            )
-            for s in data["steps"]
-        )
+        steps = tuple(_step_from_json(step) for step in data["steps"])
         plan = Plan(
             data["cluster"],
             data["parameters"],

@@ -182,7 +182,11 @@ class Record:
     @property
     def failed(self) -> int:
         """The number of failed checks, including those of a step that was interrupted before counting them."""
-        return sum(max(step.failed, sum(not check.ok for check in step.checked)) for step in self.steps)
+        total = 0
+        for step in self.steps:
+            recorded = sum(not check.ok for check in step.checked)
+            total += max(step.failed, recorded)
+        return total
 
     def work(self) -> Iterator[tuple[str, float, float]]:
         """Yield each command's host, start time and end time. The times are in seconds since the start of the run."""

@@ -131,7 +131,7 @@ class StepRecord:
     Args:
         number: The number of its notebook.
         chapter: The name of its notebook.
-        title: The step's ID, derived from the heading.
+        title: The step's ID: its heading when it was first released. :attr:`heading` has the current wording.
         status: The cell's execution status.
         began: Its start as Unix time; 0 if not recorded.
         planned: Its planned changes.
@@ -171,7 +171,8 @@ class StepRecord:
     @property
     def caveats(self) -> dict[str, Any]:
         """The fields ``unknown_effects`` and ``warning`` as JSON data. Each is omitted unless it is set."""
-        return {name: value for name in ("unknown_effects", "warning") if (value := getattr(self, name))}
+        values = {"unknown_effects": self.unknown_effects, "warning": self.warning}
+        return {name: value for name, value in values.items() if value}
 
     def with_caveats(self, data: Mapping[str, Any]) -> StepRecord:
         """Return a copy whose ``unknown_effects`` and ``warning`` are read from ``data``; see :attr:`caveats`."""
@@ -196,7 +197,8 @@ def count_changes(steps: Iterable[StepRecord], noun: bool = True) -> str:
     known = format_count(count, "change") if noun else f"{count:,}"
     if not any(step.unknown_effects for step in steps):
         return known
-    return (f"{known} + " if count else "") + ("unknown effects" if noun else "unknown")
+    unknown = "unknown effects" if noun else "unknown"
+    return f"{known} + {unknown}" if count else unknown
 
 
 def unknown_effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:

@@ -132,7 +132,9 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     Raises:
         ValueError: The data is not a list of snapshots.
     """
-    found = [_parse_snapshot(*row) for tag in (LEGACY_BACKUP_TAG, BACKUP_TAG) for row in snapshots_with_tag(rows, tag)]
+    found: list[Snapshot] = []
+    for tag in (LEGACY_BACKUP_TAG, BACKUP_TAG):
+        found += [_parse_snapshot(*row) for row in snapshots_with_tag(rows, tag)]
     markers = {backup.token: backup for backup in found if backup.token and backup.complete}
     backups = [backup for backup in found if not (backup.token and backup.complete)]
     for at, backup in enumerate(backups):

@@ -82,7 +82,7 @@ class StepOutput:
             tuple(RecordedChange.from_json(change) for change in changes),
             tuple(read_check(check) for check in checks),
             tuple(str(column) for column in table.get("columns") or ()),
-            tuple(tuple(str(cell) for cell in row) for row in table.get("rows") or ()),
+            tuple(tuple(map(str, row)) for row in table.get("rows") or ()),
             tuple(_ungroup_commands(data.get("commands") or ())),
             float(data.get("seconds") or 0),
             bool(data.get("looked")),
@@ -92,19 +92,26 @@ class StepOutput:
 
 def read_outputs(outputs: Iterable[Mapping[str, Any]]) -> StepOutput:
     """Parse and combine the step data in a cell's outputs. A cell without any gives an empty result."""
-    found = [
-        StepOutput.from_json(data)
-        for output in outputs
-        if isinstance(data := (output.get("data") or {}).get(STEP_MIME), Mapping)
-    ]
+    found = []
+    for output in outputs:
+        data = (output.get("data") or {}).get(STEP_MIME)
+        if isinstance(data, Mapping):
+            found.append(StepOutput.from_json(data))
     if len(found) == 1:
         return found[0]
+    changes: list[RecordedChange] = []
+    checks: list[Check] = []
+    commands: list[Command] = []
+    for step in found:
+        changes += step.changes
+        checks += step.checks
+        commands += step.commands
     return StepOutput(
-        " ".join(step.summary for step in found if step.summary),
-        sum((step.counts for step in found), Counts()),
-        tuple(change for step in found for change in step.changes),
-        tuple(check for step in found for check in step.checks),
-        commands=tuple(command for step in found for command in step.commands),
+        summary=" ".join(step.summary for step in found if step.summary),
+        counts=sum((step.counts for step in found), Counts()),
+        changes=tuple(changes),
+        checks=tuple(checks),
+        commands=tuple(commands),
         seconds=sum(step.seconds for step in found),
         looked=bool(found) and all(step.looked for step in found),
         stopped=any(step.stopped for step in found),
@@ -133,25 +140,30 @@ def _group_commands(commands: Iterable[Command]) -> list[dict[str, Any]]:
     for command in commands:
         # Mask before truncating, because a truncated secret would not be recognized.
         groups.setdefault((mask(command.text), command.exit, command.tail), []).append(command)
-    return [
-        {
-            "text": text
-            if len(text) <= _MAX_COMMAND_LENGTH
-            else f"{text[:_MAX_COMMAND_LENGTH]}\n# ... {len(text) - _MAX_COMMAND_LENGTH} more characters",
-            "exit": code,
-            **({"tail": tail} if tail else {}),
-            "ran": [[c.host, round(c.began, 3), c.seconds] for c in ran],
-        }
-        for (text, code, tail), ran in groups.items()
-    ]
+    entries = []
+    for (text, code, tail), ran in groups.items():
+        omitted = len(text) - _MAX_COMMAND_LENGTH
+        if omitted > 0:
+            text = f"{text[:_MAX_COMMAND_LENGTH]}\n# ... {omitted} more characters"
+        entry: dict[str, Any] = {"text": text, "exit": code}
+        if tail:
+            entry["tail"] = tail
+        entry["ran"] = [[command.host, round(command.began, 3), command.seconds] for command in ran]
+        entries.append(entry)
+    return entries
 
 
 def _ungroup_commands(groups: Sequence[Mapping[str, Any]]) -> list[Command]:
-    found = [
-        Command(
-            str(host), str(group["text"]), int(group["exit"]), float(seconds), str(group.get("tail", "")), float(began)
-        )
-        for group in groups
-        for host, began, seconds in group["ran"]
-    ]
-    return sorted(found, key=lambda command: command.began)
+    commands = []
+    for group in groups:
+        for host, began, seconds in group["ran"]:
+            command = Command(
+                str(host),
+                str(group["text"]),
+                int(group["exit"]),
+                float(seconds),
+                str(group.get("tail", "")),
+                float(began),
+            )
+            commands.append(command)
+    return sorted(commands, key=lambda command: command.began)

@@ -54,11 +54,19 @@ def subnet_advice(parameter: str, subnets: Mapping[str, str], networks: Iterable
     # suggestions do not overlap.
     for name in _SUBNET_PARAMETERS[: _SUBNET_PARAMETERS.index(parameter) + 1]:
         size = IPv4Network(subnets[name]).prefixlen
-        ranges = (each for each in map(IPv4Network, _CANDIDATE_RANGES) if each.prefixlen <= size)
-        candidates = (str(subnet) for each in ranges for subnet in each.subnets(new_prefix=size))
-        free = next((subnet for subnet in candidates if not any(each.conflict(subnet) for each in used)), "")
+        free = _first_free_subnet(size, used)
         used.append(Networks((free,) if free else ()))
     return f"set {parameter}: {free}" if free else f"set {parameter} to a range that no node uses"
+
+
+def _first_free_subnet(prefix_length: int, used: list[Networks]) -> str:
+    for candidate_range in map(IPv4Network, _CANDIDATE_RANGES):
+        if candidate_range.prefixlen > prefix_length:
+            continue
+        for subnet in candidate_range.subnets(new_prefix=prefix_length):
+            if not any(networks.conflict(str(subnet)) for networks in used):
+                return str(subnet)
+    return ""
 
 
 def refuse_conflict(parameter: str, subnets: Mapping[str, str], networks: Mapping[str, Networks]) -> None:

@@ -20,10 +20,31 @@ if TYPE_CHECKING:
 
 #: System and Docker directories. The data path must be outside all of them.
 _SYSTEM_FOLDERS = (
-    "/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/root", "/run", "/sbin", "/sys", "/tmp", "/usr",  # noqa: S108
-    "/var/cache", "/var/lib/containerd", "/var/lib/docker", "/var/lib/dpkg", "/var/lib/rpm", "/var/lib/swarmbook", "/var/log", "/var/run",
-    "/var/spool", "/var/tmp",  # noqa: S108
-)  # fmt: skip
+    "/bin",
+    "/boot",
+    "/dev",
+    "/etc",
+    "/lib",
+    "/lib32",
+    "/lib64",
+    "/proc",
+    "/root",
+    "/run",
+    "/sbin",
+    "/sys",
+    "/tmp",
+    "/usr",  # noqa: S108
+    "/var/cache",
+    "/var/lib/containerd",
+    "/var/lib/docker",
+    "/var/lib/dpkg",
+    "/var/lib/rpm",
+    "/var/lib/swarmbook",
+    "/var/log",
+    "/var/run",
+    "/var/spool",
+    "/var/tmp",  # noqa: S108
+)
 #: Shared parent directories. The data path may be inside one of these directories, but may not be the directory itself.
 _SHARED_FOLDERS = ("/", "/home", "/media", "/mnt", "/opt", "/var", "/var/lib")
 
@@ -45,9 +66,15 @@ _RESERVED_SCHEMAS = (
 
 #: The ports that every node uses and that no parameter can change.
 _FIXED_PORTS = {
-    22: "SSH", 53: "Consul's DNS", 2377: "the swarm's managers", 4789: "the overlay (VXLAN)", 7946: "the swarm's gossip", 8300: "Consul's servers",
-    8301: "Consul's gossip", 8302: "Consul's gossip between datacenters",
-}  # fmt: skip
+    22: "SSH",
+    53: "Consul's DNS",
+    2377: "the swarm's managers",
+    4789: "the overlay (VXLAN)",
+    7946: "the swarm's gossip",
+    8300: "Consul's servers",
+    8301: "Consul's gossip",
+    8302: "Consul's gossip between datacenters",
+}
 
 
 #: Names that Docker refuses for a new network, or that a swarm already uses.
@@ -387,8 +414,11 @@ def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         name for name in dict.fromkeys(p.members()) if name in roles and not invalid & {"nodes", "galera_nodes"}
     ]:
         yield Mistake(
-            0, "galera_nodes" if p.galera_nodes else "nodes", f"the member on {node} would have the same name as the endpoint, {p.mariadb_cluster_name}-{node}", "rename the node"
-        )  # fmt: skip
+            0,
+            "galera_nodes" if p.galera_nodes else "nodes",
+            f"the member on {node} would have the same name as the endpoint, {p.mariadb_cluster_name}-{node}",
+            "rename the node",
+        )
     # Refuse a node that is named like a monitoring service. A member's service name ends in its node's name, so the
     # monitoring service would be mistaken for a member.
     monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter")
@@ -396,8 +426,11 @@ def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         yield Mistake(0, "nodes", f"{node} is reserved for a monitoring service", "rename the node")
     if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch"))):
         yield Mistake(
-            0, "mariadb_cluster_name", f"{p.mariadb_cluster_name} could conflict with the endpoint or monitoring services of another database", "choose another name, such as galera"
-        )  # fmt: skip
+            0,
+            "mariadb_cluster_name",
+            f"{p.mariadb_cluster_name} could conflict with the endpoint or monitoring services of another database",
+            "choose another name, such as galera",
+        )
 
 
 def _check_settings(p: Params, invalid: set[str]) -> Iterator[Mistake]:

@@ -22,7 +22,7 @@ from swarmbook.params.flat import RETIRED_PARAMETERS, Mistake, read_flat_yaml
 from swarmbook.params.kinds import (
     DESCRIPTIONS,
     suggest_node_name,
-)  # fmt: skip
+)
 from swarmbook.params.overrides import OVERRIDE_OPTION, parse_overrides
 from swarmbook.params.schema import Params, phase_params
 from swarmbook.params.standalone import declared_cluster, is_provisioned, runs_folder_name, with_host_names
@@ -151,7 +151,9 @@ def _split_plain_notebook_values(
 
     A value from the parameter file can be both a notebook's value and a built-in parameter.
     """
-    defaults = {name: each.default for notebook in notebooks for name, each in notebook.parameters.items()}
+    defaults: dict[str, Any] = {}
+    for notebook in notebooks:
+        defaults |= {name: declared.default for name, declared in notebook.parameters.items()}
     values = {}
     for source in (file, overrides):
         for name, value in source.items():
@@ -312,7 +314,13 @@ def _validate_all(
         built_in["hosts"] = with_host_names(built_in["hosts"])
     # If only the user's notebooks run, cross-check only the given values. The built-in defaults describe a cluster,
     # which these notebooks may not use.
-    checked = () if only_plain else built_in if only_own else Params.model_fields
+    checked: Collection[str]
+    if only_plain:
+        checked = ()
+    elif only_own:
+        checked = built_in
+    else:
+        checked = Params.model_fields
     params, mistakes = _validate_built_in(({"cluster": cluster} if cluster else {}) | built_in, checked)
     mistakes += declared_parameter_errors(own, declared, texts)
     if params is None or mistakes:
@@ -386,11 +394,11 @@ def _mistake(key: str, item: Any) -> Mistake:
         )
     field = Params.model_fields[key]
     at = "".join(f"[{part}]" for part in item["loc"][1:])
-    secret = key == "mariadb_users" or any(
+    is_secret = key == "mariadb_users" or any(
         getattr(limit, "pattern", "") == REFERENCE_PATTERN for limit in field.metadata
     )
     # An invalid reference may be the secret itself, so it is not shown.
-    actual = "" if secret else f" (seen: {truncate(repr(item['input']), 200)})"
+    actual = "" if is_secret else f" (seen: {truncate(repr(item['input']), 200)})"
     fix = f"{field.description}; default {field.default!r}"
     if isinstance(item["input"], str) and "pattern" in item.get("ctx", {}):
         fix = _name_suggestion(key, item["input"]) or fix

@@ -34,27 +34,39 @@ _ACCEPTED_VALUES = {
 #: The settings that swarmbook manages. Each entry has a regular expression for the whole name, and the reason why the
 #: operator may not set it.
 _MANAGED_SETTINGS = (
-    (r"wsrep_(on|provider(_.*)?|cluster_(name|address)|node_.*|sst_(method|auth|donor|receive_address)|new_cluster|recover|start_position"
-     r"|data_home_dir|allowlist)",
-     "swarmbook sets it to connect the member to its cluster"),
-    (r"wsrep_(ignore_apply_errors|osu_method|forced_binlog_format|slave_fk_checks|slave_run_triggers|restart_slave)|binlog_format"
-     r"|innodb_autoinc_lock_mode|default_storage_engine",
-     "another value can leave the members with different data"),
+    (
+        r"wsrep_(on|provider(_.*)?|cluster_(name|address)|node_.*|sst_(method|auth|donor|receive_address)|new_cluster|recover|start_position"
+        r"|data_home_dir|allowlist)",
+        "swarmbook sets it to connect the member to its cluster",
+    ),
+    (
+        r"wsrep_(ignore_apply_errors|osu_method|forced_binlog_format|slave_fk_checks|slave_run_triggers|restart_slave)|binlog_format"
+        r"|innodb_autoinc_lock_mode|default_storage_engine",
+        "another value can leave the members with different data",
+    ),
     (r"innodb_flush_log_at_trx_commit|innodb_doublewrite|sync_frm", "another value can lose commits in a crash"),
-    (r"datadir|tmpdir|socket|port|bind_address|pid_file|user|basedir|plugin_dir|lc_messages_dir|character_sets_dir|chroot|log_error|init_file"
-     r"|innodb_(data_home_dir|log_group_home_dir|undo_directory|temp_data_file_path|data_file_path)|relay_log(_index|_info_file)?",
-     "the container determines the server's files, addresses and user"),
-    (r"ssl(_ca|_capath|_cert|_key)?|tls_version|require_secure_transport|plugin_load|skip_(grant_tables|networking|name_resolve)",
-     "swarmbook sets it to control access to the database"),
-    (r"read_only|super_read_only|innodb_force_recovery|innodb_read_only|skip_slave_start|bootstrap|initialize|transaction_read_only|autocommit"
-     r"|wsrep_(desync|reject_queries|dirty_reads)",
-     "swarmbook controls when a member serves clients and accepts writes"),
+    (
+        r"datadir|tmpdir|socket|port|bind_address|pid_file|user|basedir|plugin_dir|lc_messages_dir|character_sets_dir|chroot|log_error|init_file"
+        r"|innodb_(data_home_dir|log_group_home_dir|undo_directory|temp_data_file_path|data_file_path)|relay_log(_index|_info_file)?",
+        "the container determines the server's files, addresses and user",
+    ),
+    (
+        r"ssl(_ca|_capath|_cert|_key)?|tls_version|require_secure_transport|plugin_load|skip_(grant_tables|networking|name_resolve)",
+        "swarmbook sets it to control access to the database",
+    ),
+    (
+        r"read_only|super_read_only|innodb_force_recovery|innodb_read_only|skip_slave_start|bootstrap|initialize|transaction_read_only|autocommit"
+        r"|wsrep_(desync|reject_queries|dirty_reads)",
+        "swarmbook controls when a member serves clients and accepts writes",
+    ),
     (r"log_bin_trust_function_creators", "without it, creating a trigger or function evicts the writer"),
-    (r"log_bin(_index|_compress)?|log_slave_updates|sync_binlog|max_binlog_total_size|expire_logs_days|encrypt_binlog|server_id"
-     r"|binlog_(do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|slave_connections_needed_for_purge"
-     r"|gtid_(domain_id|strict_mode|ignore_duplicates|pos_auto_engines)|wsrep_gtid_(mode|domain_id)",
-     "the archive and standbys depend on it; use the parameter mariadb_binlog_days or mariadb_binlog_max_mb"),
-)  # fmt: skip
+    (
+        r"log_bin(_index|_compress)?|log_slave_updates|sync_binlog|max_binlog_total_size|expire_logs_days|encrypt_binlog|server_id"
+        r"|binlog_(do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|slave_connections_needed_for_purge"
+        r"|gtid_(domain_id|strict_mode|ignore_duplicates|pos_auto_engines)|wsrep_gtid_(mode|domain_id)",
+        "the archive and standbys depend on it; use the parameter mariadb_binlog_days or mariadb_binlog_max_mb",
+    ),
+)
 
 
 def canonical_name(name: str) -> str:

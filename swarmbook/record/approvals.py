@@ -43,9 +43,10 @@ def sign_approval(file: Path, plan: Plan, signing: SigningKey) -> Path:
         suffix = hashlib.sha256(signing.fingerprint().encode()).hexdigest()[:8]
     except CannotSign as reason:
         raise UsageError(
-            "the plan was not approved", seen=str(reason),
-            next=f"swarmbook approve {shell_quoted(file)} --signing-key ~/.ssh/id_ed25519"
-        ) from None  # fmt: skip
+            "the plan was not approved",
+            seen=str(reason),
+            next=f"swarmbook approve {shell_quoted(file)} --signing-key ~/.ssh/id_ed25519",
+        ) from None
     target = file.with_name(f"{file.name}.approval-{suffix}.sig")
     write_atomic(target, signature)
     return target
@@ -130,11 +131,12 @@ def audit_approvals(record: Record, operator: SignatureInfo, policy: Policy) -> 
     if policy.second_approver and (record.unknown_effects or not record.checks_only):
         anonymous = not operator.principal or operator.principal.startswith(CLUSTER_PRINCIPAL_PREFIX)
         if not files or anonymous or not independent:
-            reason = (
-                "the run has no signed approval" if not files
-                else "the record is not signed with the operator's personal key" if anonymous
-                else f"no allowed signer other than the operator, {operator.principal}, approved the plan"
-            )  # fmt: skip
+            if not files:
+                reason = "the run has no signed approval"
+            elif anonymous:
+                reason = "the record is not signed with the operator's personal key"
+            else:
+                reason = f"no allowed signer other than the operator, {operator.principal}, approved the plan"
             raise AuditMismatch(
                 f"a second approver is required, but {reason}",
                 code=Code.APPROVAL_MISSING,

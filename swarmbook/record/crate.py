@@ -28,9 +28,11 @@ _PROFILE_URI = "https://w3id.org/ro/wfrun/process/0.5"
 _MANIFEST = "manifest.json"
 #: Media types that the mimetypes module lacks.
 _MEDIA_TYPES = {
-    ".ipynb": "application/x-ipynb+json", ".jsonl": "application/jsonl", ".yaml": "application/yaml",
+    ".ipynb": "application/x-ipynb+json",
+    ".jsonl": "application/jsonl",
+    ".yaml": "application/yaml",
     ".pub": "text/plain",
-}  # fmt: skip
+}
 _DESCRIPTIONS = {
     _MANIFEST: "SHA-256 of every file, including this crate's metadata; signed if a key was available",
     "ledger.jsonl": "every event, command and check, each line with the hash of the previous line",
@@ -48,7 +50,9 @@ def build_ro_crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
     """
     files = {name: size for name, size in files.items() if name not in (FILE, _MANIFEST)}
     parameters = list(_parameter_entities(record))
-    notebooks = [entity for chapter in record.reached for entity in _notebook_entities(record, chapter, files)]
+    notebooks: list[dict[str, Any]] = []
+    for chapter in record.reached:
+        notebooks += _notebook_entities(record, chapter, files)
     deployed = list(_software_entities(record))
     actions = [entity for entity in notebooks if entity["@type"] == "CreateAction"]
     version = record.versions.get("swarmbook", "unknown")
@@ -89,11 +93,14 @@ def build_ro_crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         root,
         {"@id": _PROFILE_URI, "@type": "CreativeWork", "name": "Process Run Crate", "version": "0.5"},
         {
-            "@id": "#license", "@type": "CreativeWork", "name": "No licence",
+            "@id": "#license",
+            "@type": "CreativeWork",
+            "name": "No licence",
             "description": "The operator decides who may receive this record",
         },
         {
-            "@id": "#agent", "@type": "Person",
+            "@id": "#agent",
+            "@type": "Person",
             "name": f"{record.facts.get('user', 'unknown')}@{record.facts.get('hostname', 'unknown')}",
         },
         software,
@@ -103,7 +110,7 @@ def build_ro_crate(record: Record, files: Mapping[str, int]) -> dict[str, Any]:
         *deployed,
         *(_file_entity(name, size) for name, size in files.items()),
         _file_entity(_MANIFEST, None),
-    ]  # fmt: skip
+    ]
     return {"@context": list(_CONTEXT), "@graph": graph}
 
 

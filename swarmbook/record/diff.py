@@ -99,9 +99,9 @@ class Comparison:
 
     def to_json(self) -> dict[str, Any]:
         """Return the comparison as JSON data."""
-        counts = {
-            kind: {state.value: number for state, number in by_state.items()} for kind, by_state in self.counts.items()
-        }
+        counts = {}
+        for kind, by_state in self.counts.items():
+            counts[kind] = {state.value: number for state, number in by_state.items()}
         differences = [{**asdict(d), "state": d.state.value} for d in self.differences]
         return {"before": self.before, "after": self.after, "counts": counts, "differences": differences}
 

@@ -88,15 +88,15 @@ def read_history(
         _check_date(text)
     if since and until and since[: len(until)] > until:
         raise UsageError(f"the period ends before it starts: {since} to {until}", next="swap the two dates")
-    names = {
-        path.name for pattern in ("runs/[!.]*", "clusters/.records/*") for path in root.glob(pattern) if path.is_dir()
-    }
-    runs = [
-        (folder, problem)
-        for name in ([cluster] if cluster else sorted(names))
-        for folder, problem in _expected_runs(root, name)
-        if since <= folder.name and folder.name[: len(until)] <= until
-    ]
+    names: set[str] = set()
+    for pattern in ("runs/[!.]*", "clusters/.records/*"):
+        names.update(path.name for path in root.glob(pattern) if path.is_dir())
+    selected = [cluster] if cluster else sorted(names)
+    runs = []
+    for name in selected:
+        for folder, problem in _expected_runs(root, name):
+            if since <= folder.name and folder.name[: len(until)] <= until:
+                runs.append((folder, problem))
     with ThreadPoolExecutor(4) as pool:  # threads help, because an audit mostly waits for ssh-keygen
         entries = list(pool.map(lambda run: _audited_entry(run[0], run[1], root, signers), runs))
     return sorted(entries, key=lambda entry: (run_order(entry.folder.name), entry.started))
@@ -216,15 +216,28 @@ def history_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
         "finding",
         "run",
     ]
-    rows = [
-        [
-            f"{e.started:%Y-%m-%d %H:%M:%S}", e.cluster, e.notebooks, e.signer or e.operator, e.approver,
-            " ".join(e.reason.split()), e.status + (f", {format_count(e.warnings, 'warning')}" if e.warnings else ""),
-            f"{e.changed[:60]}... ({e.changes} in all)" if brief and len(e.changed) > 80 else e.changed,
-            e.integrity, e.finding, e.folder.name,
+    rows = []
+    for entry in entries:
+        result = entry.status
+        if entry.warnings:
+            result += f", {format_count(entry.warnings, 'warning')}"
+        changes = entry.changed
+        if brief and len(changes) > 80:
+            changes = f"{changes[:60]}... ({entry.changes} in all)"
+        row = [
+            f"{entry.started:%Y-%m-%d %H:%M:%S}",
+            entry.cluster,
+            entry.notebooks,
+            entry.signer or entry.operator,
+            entry.approver,
+            " ".join(entry.reason.split()),
+            result,
+            changes,
+            entry.integrity,
+            entry.finding,
+            entry.folder.name,
         ]
-        for e in entries
-    ]  # fmt: skip
+        rows.append(row)
     return Table(columns[:-2], [row[:-2] for row in rows]) if brief else Table(columns, rows)
 
 
@@ -233,8 +246,10 @@ def history_csv(entries: Sequence[Entry]) -> str:
     table, stream = history_table(entries), io.StringIO()
     # In some locales, a spreadsheet also starts a new cell after a semicolon or a tab.
     formula = re.compile(r"""(^|[;\t\n])(?=[\s"]*[-=+@\uff1d\uff0b\uff0d\uff20])""")
-    rows = ([formula.sub(r"\1'", cell) for cell in row] for row in table.rows)
-    csv.writer(stream, quoting=csv.QUOTE_ALL).writerows([table.columns, *rows])
+    writer = csv.writer(stream, quoting=csv.QUOTE_ALL)
+    writer.writerow(table.columns)
+    for row in table.rows:
+        writer.writerow([formula.sub(r"\1'", cell) for cell in row])
     return "\ufeff" + stream.getvalue()  # Excel requires the byte order mark to read UTF-8
 
 

@@ -53,7 +53,8 @@ def _run_row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
     """Render one run from its summary alone, because reading a thousand full records would be too slow."""
     try:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
-        chapters = [chapter for c in summary["chapters"] if (chapter := NotebookRecord.from_json(c)).reached]
+        recorded = [NotebookRecord.from_json(data) for data in summary["chapters"]]
+        chapters = [chapter for chapter in recorded if chapter.reached]
         status, seconds, changes = str(summary["status"]), float(summary["seconds"]), int(summary["changes"])
     except (OSError, ValueError, LookupError, TypeError, AttributeError):
         chapters, status, seconds, changes = [], states.RUNNING, 0.0, 0

@@ -18,11 +18,12 @@ FailureSet = frozenset[tuple[str, str, str]]
 def failures_of(record: Record) -> FailureSet:
     """Return a run's failures; empty if it had none."""
     checks = {(step.number, check.host, check.name) for step, check in record.checks if not check.ok}
-    aborted = {
-        (chapter.number, "", str((chapter.error or {}).get("code") or chapter.status))
-        for chapter in record.reached
-        if chapter.status != COMPLETED and not any(number == chapter.number for number, _, _ in checks)
-    }
+    with_failed_checks = {number for number, _, _ in checks}
+    aborted = set()
+    for chapter in record.reached:
+        if chapter.status != COMPLETED and chapter.number not in with_failed_checks:
+            cause = (chapter.error or {}).get("code") or chapter.status
+            aborted.add((chapter.number, "", str(cause)))
     return frozenset(checks | aborted)
 
 

@@ -43,7 +43,9 @@ def status_badge(status: str, steps: Iterable[StepRecord] = ()) -> Markup:
 
 def result_badge(good: bool, text: str) -> Markup:
     """Render text after a tick or a cross."""
-    return tag("span", f"{'✔' if good else '✘'} {text}", class_=f"mark {'good' if good else 'bad'}")
+    if good:
+        return tag("span", f"✔ {text}", class_="mark good")
+    return tag("span", f"✘ {text}", class_="mark bad")
 
 
 def muted(text: object) -> Markup:
@@ -99,10 +101,10 @@ def table(columns: Sequence[str], rows: Iterable[tuple[str, Sequence[object]]], 
     """
     kinds = ["num" if at in numbers else None for at in range(len(columns))]
     head = tag("tr", *(tag("th", column, class_=kind) for column, kind in zip(columns, kinds)))
-    lines = (
-        tag("tr", *(tag("td", c, class_=k, data_c=n) for c, k, n in zip(cells, kinds, columns)), class_=kind or None)
-        for kind, cells in rows
-    )
+    lines = []
+    for row_class, cells in rows:
+        elements = [tag("td", cell, class_=kind, data_c=column) for cell, kind, column in zip(cells, kinds, columns)]
+        lines.append(tag("tr", *elements, class_=row_class or None))
     return tag("table", tag("thead", head), tag("tbody", join_markup(lines)), class_="stack")
 
 

@@ -51,7 +51,9 @@ def timeline_rows(record: Record) -> Markup:
     timed = [step for step in record.steps if step.began]
     if not timed:
         return muted("No step timings were recorded.")
-    begin = min([record.began] * bool(record.began) + [step.began for step in timed])
+    begin = min(step.began for step in timed)
+    if record.began:
+        begin = min(record.began, begin)
     seconds = max([record.seconds] + [step.began + step.seconds - begin for step in timed])
     caption = (
         "Time runs from left to right. Each bar is a step, and adjacent steps have different shades. "
@@ -90,6 +92,11 @@ def timeline_rows(record: Record) -> Markup:
 
 
 def _step_bar(step: StepRecord, start: float, at: int) -> tuple[float, float, str, str]:
-    kind = "badstep" if step.status not in _NOT_FAILED else "step odd" if at % 2 else "step"
+    if step.status not in _NOT_FAILED:
+        kind = "badstep"
+    elif at % 2:
+        kind = "step odd"
+    else:
+        kind = "step"
     title = f"{step.heading}: {step.status}, {step.seconds:.1f} s, started at {start:.1f} s"
     return start, start + step.seconds, kind, title

@@ -192,6 +192,15 @@ class _RecordBuilder:
         began = _parse_time(run.get("time")) or _folder_time(folder)
         parent, chapters = run.get("parent") or {}, run.get("chapters") or ()
         versions = {name: run[name] for name in ("swarmbook", "python", "interpreter") if run.get(name)}
+        elapsed = max(0.0, self._last_event_time - began) if began else 0.0
+        notebooks = []
+        for notebook in self._chapters.values():
+            steps = tuple(step for step in self._steps if step.number == notebook.number)
+            notebooks.append(replace(notebook, steps=steps))
+        digests = {}
+        for chapter in chapters:
+            digests.update(chapter.get("modules", {}).items())
+            digests[str(chapter.get("notebook"))] = chapter.get("sha256")
         return Record(
             folder,
             str(run.get("run") or ""),
@@ -199,11 +208,8 @@ class _RecordBuilder:
             str(end.get("status") or states.RUNNING),
             end.get("exit_code"),
             began,
-            float(end.get("seconds") or max(0.0, self._last_event_time - began if began else 0.0)),
-            tuple(
-                replace(chapter, steps=tuple(step for step in self._steps if step.number == chapter.number))
-                for chapter in self._chapters.values()
-            ),
+            float(end.get("seconds") or elapsed),
+            tuple(notebooks),
             tuple(sorted(self._commands, key=lambda command: command.began)),
             dict(run.get("parameters") or {}),
             self._plan,
@@ -213,13 +219,7 @@ class _RecordBuilder:
             str(run.get("note") or ""),
             _string_values({key: run[key] for key in _CONTEXT_KEYS if run.get(key)}),
             _string_values({**versions, **(run.get("packages") or {})}),
-            _string_values(
-                {
-                    name: sha
-                    for c in chapters
-                    for name, sha in (*c.get("modules", {}).items(), (str(c.get("notebook")), c.get("sha256")))
-                }
-            ),
+            _string_values(digests),
             self._host_keys,
             self._addresses,
             tuple(self._materials.values()),

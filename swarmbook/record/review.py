@@ -19,12 +19,9 @@ from swarmbook.record.runs import list_run_folders
 def describe_inputs(plan: Plan) -> str:
     """List the plan's notebooks, their parameters, and their cells with unknown effects."""
     lines = [f"Notebooks: {', '.join(plan.order)}"]
-    shown = {
-        name
-        for review in plan.reviews.values()
-        for name in review.values
-        if NOTEBOOK_KEY_PREFIX + name not in plan.parameters
-    }
+    shown: set[str] = set()
+    for review in plan.reviews.values():
+        shown.update(name for name in review.values if NOTEBOOK_KEY_PREFIX + name not in plan.parameters)
     given = {
         k: v
         for k, v in plan.parameters.items()

@@ -20,12 +20,14 @@ def list_run_folders(parent: Path) -> list[Path]:
     """List the run folders in a cluster's runs directory, oldest first."""
     if not parent.is_dir():
         return []
-    folders = (
-        path
-        for path in parent.iterdir()
-        if RUN_FOLDER_NAME.fullmatch(path.name) and any((path / name).exists() for name in (SUMMARY, ledger.FILE))
-    )
+    folders = [path for path in parent.iterdir() if _is_run_folder(path)]
     return sorted(folders, key=lambda path: run_order(path.name))
+
+
+def _is_run_folder(path: Path) -> bool:
+    if not RUN_FOLDER_NAME.fullmatch(path.name):
+        return False
+    return (path / SUMMARY).exists() or (path / ledger.FILE).exists()
 
 
 def run_order(name: str) -> tuple[str, int]:

@@ -68,17 +68,22 @@ def _authorization(record: Record) -> str:
     signers = ", ".join(each.by for each in record.approvals if each.how == "signature")
     confirmers = ", ".join(dict.fromkeys(each.by for each in record.approvals if each.how != "signature"))
     plan = record.plan
-    sentences = [
-        f"Run by {record.operator or 'an unrecorded user'}.",
-        f"Reason: {record.reason.rstrip('.')}." if record.reason else "",
-        "No plan."
-        if plan is None
-        else f"Plan {plan.digest[:23]}{', for the steps that need confirmation' if plan.partial else ''}.",
-        f"Approved with a signature by {signers}." if signers else "",
-        f"Confirmed by {confirmers}." if confirmers else "",
-        "" if record.approvals else "No approval is recorded.",
-    ]
-    return " ".join(filter(None, sentences))
+    sentences = [f"Run by {record.operator or 'an unrecorded user'}."]
+    if record.reason:
+        sentences.append(f"Reason: {record.reason.rstrip('.')}.")
+    if plan is None:
+        sentences.append("No plan.")
+    elif plan.partial:
+        sentences.append(f"Plan {plan.digest[:23]}, for the steps that need confirmation.")
+    else:
+        sentences.append(f"Plan {plan.digest[:23]}.")
+    if signers:
+        sentences.append(f"Approved with a signature by {signers}.")
+    if confirmers:
+        sentences.append(f"Confirmed by {confirmers}.")
+    if not record.approvals:
+        sentences.append("No approval is recorded.")
+    return " ".join(sentences)
 
 
 def _describe_counts(record: Record) -> str:
@@ -133,17 +138,23 @@ def comparison_section(record: Record, before: Record | None) -> Markup:
     name = before.folder.name
     link = tag("a", name, href=f"../{name}/report.html") if (before.folder / "report.html").exists() else name
     earlier = f" ({before.status}, {format_duration(before.seconds)}, {count_changes(before.steps)}): "
-    now = f"this run took {format_duration(record.seconds)} and {'had' if record.unknown_effects else 'made'} {count_changes(record.steps)}."
+    verb = "had" if record.unknown_effects else "made"
+    now = f"this run took {format_duration(record.seconds)} and {verb} {count_changes(record.steps)}."
     ran = ", ".join(sorted(both)) or "none"
-    return join_markup((
+    parts = [
         tag("p", "Compared with ", link, earlier, now),
         tag("p", f"Checks in the notebooks common to both runs ({ran}): {comparison.describe_counts('check')}."),
-        table(("parameter", "before", "after"), (("", (d.name, code(d.before), code(d.after))) for d in changed_parameters))
-        if changed_parameters
-        else tag("p", "Parameters: no difference."),
-        _changed_checks(flipped),
-        collapsible("Different value, same result", format_count(len(measured), "check"), _changed_checks(measured)) if measured else "",
-    ))  # fmt: skip
+    ]
+    if changed_parameters:
+        rows = [("", (change.name, code(change.before), code(change.after))) for change in changed_parameters]
+        parts.append(table(("parameter", "before", "after"), rows))
+    else:
+        parts.append(tag("p", "Parameters: no difference."))
+    parts.append(_changed_checks(flipped))
+    if measured:
+        count = format_count(len(measured), "check")
+        parts.append(collapsible("Different value, same result", count, _changed_checks(measured)))
+    return join_markup(parts)
 
 
 def _changed_checks(differences: Sequence[Difference]) -> Markup:
@@ -229,11 +240,10 @@ def checks_section(record: Record) -> Markup:
     failed = [(step, check) for step, check in record.checks if not check.ok]
     parts: list[object] = []
     if failed:
-        rows = [
-            (kind, (f"{step.number} {step.heading}", *cells))
-            for step, step_checks in _by_step(failed)
-            for kind, cells in _check_rows(step_checks)
-        ]
+        rows = []
+        for step, step_checks in _by_step(failed):
+            for kind, cells in _check_rows(step_checks):
+                rows.append((kind, (f"{step.number} {step.heading}", *cells)))
         parts += [tag("h3", f"{format_count(len(failed), 'check')} failed"), table(("step", *_CHECK_COLUMNS), rows)]
     size = left = 0
     for step, step_checks in _by_step(record.checks):
@@ -284,9 +294,9 @@ def steps_section(record: Record) -> Markup:
     for chapter in record.chapters:
         proof, name = _RESUME_LABELS.get(chapter.proof, ""), f"{chapter.number} {chapter.name}"
         took = tag("small", format_duration(chapter.seconds), class_="num")
-        parts.append(
-            tag("h3", join_markup((name, status_badge(chapter.status, chapter.steps), tag("small", proof) if proof else "", took), " "))
-        )  # fmt: skip
+        badge = status_badge(chapter.status, chapter.steps)
+        label = tag("small", proof) if proof else ""
+        parts.append(tag("h3", join_markup((name, badge, label, took), " ")))
         file = chapter.notebook or f"{chapter.number}_{chapter.name}.ipynb"
         pages = [name for name in (file.replace(".ipynb", ".html"), file) if (record.folder / name).exists()]
         if pages:
@@ -309,10 +319,9 @@ def _step_html(step: StepRecord, budget: _CharacterBudget) -> Markup:
     ]
     tail = join_markup(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary else ""
-    return collapsible(
-        join_markup((step.heading, status_badge(step.status, [step])), " "), tail, join_markup((summary, _commands_html(step.commands, budget))),
-        printed=True
-    )  # fmt: skip
+    heading = join_markup((step.heading, status_badge(step.status, [step])), " ")
+    body = join_markup((summary, _commands_html(step.commands, budget)))
+    return collapsible(heading, tail, body, printed=True)
 
 
 def _commands_html(commands: Sequence[Command], budget: _CharacterBudget) -> Markup:
@@ -328,11 +337,7 @@ def _commands_html(commands: Sequence[Command], budget: _CharacterBudget) -> Mar
         hosts_by_count: dict[int, list[str]] = {}
         for host, count in hosts.items():
             hosts_by_count.setdefault(count, []).append(host)
-        where = "; ".join(
-            format_hosts(same_count)
-            + (f" ({'each ' if len(same_count) > 1 else ''}{count} times)" if count > 1 else "")
-            for count, same_count in hosts_by_count.items()
-        )
+        where = "; ".join(_describe_repeats(names, count) for count, names in hosts_by_count.items())
         ended = "exit 0" if exit_code == 0 else f"EXIT {exit_code}"
         left_out = len(text) - _MAX_TEXT_LENGTH
         shown = (
@@ -346,6 +351,14 @@ def _commands_html(commands: Sequence[Command], budget: _CharacterBudget) -> Mar
             break
         parts.append(block)
     return tag("pre", join_markup(parts, "\n\n"))
+
+
+def _describe_repeats(hosts: list[str], count: int) -> str:
+    if count == 1:
+        return format_hosts(hosts)
+    if len(hosts) == 1:
+        return f"{format_hosts(hosts)} ({count} times)"
+    return f"{format_hosts(hosts)} (each {count} times)"
 
 
 # -- parameters --------------------------------------------------------------------------------------------------------
@@ -379,11 +392,11 @@ def record_section(record: Record, signature: str) -> Markup:
         if values:
             parts.append(collapsible(title, format_count(len(values), noun), value_table(values), printed=True))
     files = sorted(p for p in record.folder.rglob("*") if p.is_file() and not p.name.startswith("."))
-    rows = [
-        ("", (tag("a", name, href=name), f"{path.stat().st_size:,}"))
-        for path in files
-        if (name := path.relative_to(record.folder).as_posix()) != "report.html"
-    ]
+    rows = []
+    for path in files:
+        name = path.relative_to(record.folder).as_posix()
+        if name != "report.html":
+            rows.append(("", (tag("a", name, href=name), f"{path.stat().st_size:,}")))
     return join_markup(
         (
             *parts,

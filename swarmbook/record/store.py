@@ -125,9 +125,11 @@ def downloaded_runs(address: str) -> Iterator[Path]:
             raise
         except Exception as error:  # each fsspec backend raises its own exception types
             raise UsageError(
-                "no run can be read from this address", where=address, seen=describe_error(error),
-                next="use the address of a run directory, or of a cluster's runs directory"
-            ) from error  # fmt: skip
+                "no run can be read from this address",
+                where=address,
+                seen=describe_error(error),
+                next="use the address of a run directory, or of a cluster's runs directory",
+            ) from error
         yield folder
 
 
@@ -138,7 +140,9 @@ def _open_store(address: str) -> tuple[Any, str]:
         fs, root = url_to_fs(address)
     except ImportError as error:  # the message names the missing package
         raise UsageError(
-            "a package for this kind of store is not installed", where=address, seen=str(error),
-            next="pip install 'swarmbook[s3]' for S3, or install the package named above"
-        ) from None  # fmt: skip
+            "a package for this kind of store is not installed",
+            where=address,
+            seen=str(error),
+            next="pip install 'swarmbook[s3]' for S3, or install the package named above",
+        ) from None
     return fs, str(root).rstrip("/")

@@ -35,7 +35,9 @@ def draw_curves(
         now: The current time. If it is given, the axis shows dates, which suits a picture that is stored.
         elapsed: The times are seconds since a start, instead of seconds before now.
     """
-    known = [(at, value) for curve in drawn for at, value in curve.points if math.isfinite(value)]
+    known: list[tuple[float, float]] = []
+    for curve in drawn:
+        known += [(at, value) for at, value in curve.points if math.isfinite(value)]
     first, last = min((at for at, _ in known), default=0.0), max((at for at, _ in known), default=0.0)
     top = max((value for _, value in known), default=0.0) or 1.0
     # With only one sample, draw a time axis of one minute that ends at the sample.

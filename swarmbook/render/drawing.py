@@ -118,7 +118,7 @@ def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
             line = y + 46 + 22 * row
             elements.append(text_at("faint", x + 12, line, part.name))
             elements.append(text_at(part.status, x + 84, line, truncate(str(part), 18)))
-    summary = "; ".join(f"{card.name}: " + ", ".join(f"{part.name} {part}" for part in card.parts) for card in cards)
+    summary = "; ".join(_describe_card(card) for card in cards)
     return picture(
         max(across * (_CARD_WIDTH + _GAP) + _GAP, 2 * _CARD_WIDTH),
         42 + rows * (card_height + _GAP),
@@ -126,6 +126,11 @@ def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
         summary,
         elements,
     )
+
+
+def _describe_card(card: Card) -> str:
+    parts = ", ".join(f"{part.name} {part}" for part in card.parts)
+    return f"{card.name}: {parts}"
 
 
 _LABEL_WIDTH, _LANE_WIDTH, _PAGE_WIDTH = 110, 640, 800
@@ -245,10 +250,9 @@ def with_control_host(
         steps: The start and end of each step.
         work: The host, start and end of each command.
     """
-    return [
-        *((CONTROL_HOST_LANE, *span) for span in subtract_spans(steps, [(begin, end) for _, begin, end in work])),
-        *work,
-    ]
+    on_hosts = [(begin, end) for _, begin, end in work]
+    local_work = [(CONTROL_HOST_LANE, *span) for span in subtract_spans(steps, on_hosts)]
+    return [*local_work, *work]
 
 
 def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") -> str:

@@ -69,10 +69,14 @@ def draw_load(
         tall = _RATE_HEIGHT * per_second / max_rate
         elements.append(
             tag(
-                "rect", class_="work", x=f"{x:.1f}", y=f"{_RATE_TOP + _RATE_HEIGHT - tall:.1f}", width=f"{width:.1f}",
+                "rect",
+                class_="work",
+                x=f"{x:.1f}",
+                y=f"{_RATE_TOP + _RATE_HEIGHT - tall:.1f}",
+                width=f"{width:.1f}",
                 height=f"{tall:.1f}",
             )
-        )  # fmt: skip
+        )
         if median is not None and slowest is not None:
             center = x + width / 2
             elements.append(
@@ -126,7 +130,7 @@ def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
             )
         )
     for tick in range(6):
-        anchor = "start" if tick == 0 else "end" if tick == 5 else "middle"
+        anchor = {0: "start", 5: "end"}.get(tick, "middle")
         text = f"{begin + (end - begin) * tick / 5:.0f} s"
         elements.append(text_at("faint key", f"{_PLOT_LEFT + _PLOT_WIDTH * tick / 5:.1f}", _HEIGHT - 10, text, anchor))
     return elements

@@ -11,9 +11,20 @@ from pathlib import Path
 
 #: The intervals that both systemd and cron can express, in minutes.
 INTERVAL_MINUTES: Mapping[str, int] = {
-    "1m": 1, "5m": 5, "10m": 10, "15m": 15, "30m": 30, "1h": 60, "2h": 120, "3h": 180, "4h": 240, "6h": 360, "8h": 480,
-    "12h": 720, "1d": 1440,
-}  # fmt: skip
+    "1m": 1,
+    "5m": 5,
+    "10m": 10,
+    "15m": 15,
+    "30m": 30,
+    "1h": 60,
+    "2h": 120,
+    "3h": 180,
+    "4h": 240,
+    "6h": 360,
+    "8h": 480,
+    "12h": 720,
+    "1d": 1440,
+}
 #: The commands that can be scheduled, each with its options and default interval.
 COMMANDS: Mapping[str, tuple[tuple[str, ...], str]] = {
     "verify": (("--on-change",), "1h"),

@@ -145,8 +145,11 @@ class Console:
                 self._status_mark(result.status, result.steps),
             )
         )
-        widths = [max(len(row[i]) for row in rows) for i in range(4)]
-        lines = [f"{a:<{widths[0]}}  {b:>{widths[1]}}  {c:>{widths[2]}}  {d}".rstrip() for a, b, c, d in rows]
+        widths = [max(map(len, column)) for column in zip(*rows)]
+        lines = [
+            f"{name:<{widths[0]}}  {seconds:>{widths[1]}}  {changes:>{widths[2]}}  {status}".rstrip()
+            for name, seconds, changes, status in rows
+        ]
         ruler = self.rule_character * (sum(widths) + 6)
         for text in ("", lines[0], ruler, *lines[1:-1], ruler, lines[-1]):
             self.line(text)

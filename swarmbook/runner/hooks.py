@@ -52,11 +52,8 @@ def resolve_hooks(params: Params, home: Path) -> tuple[Hook, ...]:
     Raises:
         UsageError: A program is missing or not executable, or a reference does not resolve to a URL.
     """
-    return tuple(
-        _resolve_hook(name, value, home)
-        for name in ("on_finish", "on_failure")
-        if (value := str(getattr(params, name)))
-    )
+    targets = {"on_finish": params.on_finish, "on_failure": params.on_failure}
+    return tuple(_resolve_hook(name, target, home) for name, target in targets.items() if target)
 
 
 def _resolve_hook(name: str, value: str, home: Path) -> Hook:
@@ -66,10 +63,12 @@ def _resolve_hook(name: str, value: str, home: Path) -> Hook:
         secret = resolve(name, value, home)
         if not secret.reveal().startswith(_URL_SCHEMES):
             raise UsageError(
-                f"{name} does not refer to a valid URL", where=rest, wanted="https://HOST/...",
+                f"{name} does not refer to a valid URL",
+                where=rest,
+                wanted="https://HOST/...",
                 next="store the webhook's URL in that file or variable",
                 code=Code.PARAMETERS_WRONG,
-            )  # fmt: skip
+            )
         return Hook(name, url=secret.reveal())
     if value.startswith(_URL_SCHEMES):
         return Hook(name, url=value)
@@ -92,12 +91,19 @@ def hook_summary(result: RunResult, cluster: str, command: str) -> dict[str, Any
     Its keys include ``text`` (one line for chat services), ``status``, ``exit_code``, ``chapters`` and
     ``failed_checks``.
     """
-    failed = [
-        {"chapter": step.number, "host": c.host, "name": c.name, "wanted": str(c.wanted), "seen": str(c.seen)}
-        for step in result.steps
-        for c in step.checked
-        if not c.ok
-    ]
+    failed = []
+    for step in result.steps:
+        for check in step.checked:
+            if not check.ok:
+                failed.append(
+                    {
+                        "chapter": step.number,
+                        "host": check.host,
+                        "name": check.name,
+                        "wanted": str(check.wanted),
+                        "seen": str(check.seen),
+                    }
+                )
     data = {
         "format": FORMAT,
         "text": f"{command}: {result.line(cluster)}".replace(str(result.folder), result.folder.name),
@@ -161,9 +167,13 @@ def _run_program(program: Path, report: Mapping[str, Any], folder: str, timeout_
     }
     # Start a new session, so that the program and its children can be killed together.
     child = subprocess.Popen(
-        [program], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=environment,
+        [program],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+        env=environment,
         start_new_session=True,
-    )  # fmt: skip
+    )
     try:
         _, stderr = child.communicate(json.dumps(report, indent=1).encode(), timeout=timeout_s)
     except subprocess.TimeoutExpired:
@@ -173,8 +183,11 @@ def _run_program(program: Path, report: Mapping[str, Any], folder: str, timeout_
             with suppress(ProcessLookupError):
                 os.killpg(child.pid, signal.SIGKILL)
             child.communicate()
-    last = (stderr.decode(errors="replace").strip().splitlines() or [""])[-1][:300]
-    return f"{program} exited with code {child.returncode}" + (f": {last}" if last else "") if child.returncode else ""
+    if not child.returncode:
+        return ""
+    message = f"{program} exited with code {child.returncode}"
+    lines = stderr.decode(errors="replace").strip().splitlines()
+    return f"{message}: {lines[-1][:300]}" if lines else message
 
 
 def _post_webhook(hook: Hook, report: Mapping[str, Any], timeout_s: float) -> str:

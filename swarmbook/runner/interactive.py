@@ -151,7 +151,12 @@ class InteractiveRecord:
             self._record = replace(self._record, error=details)
         timing = cell.metadata.papermill
         stopped = isinstance(error, KeyboardInterrupt)
-        timing.status = states.INTERRUPTED if stopped else states.FAILED if error is not None else states.COMPLETED
+        if stopped:
+            timing.status = states.INTERRUPTED
+        elif error is not None:
+            timing.status = states.FAILED
+        else:
+            timing.status = states.COMPLETED
         timing.duration = (datetime.now(timezone.utc) - datetime.fromisoformat(timing.start_time)).total_seconds()
         step = recorded_step(cell, self._record.number, self._record.name, self._title)
         self._record = replace(self._record, steps=(*self._record.steps, step))

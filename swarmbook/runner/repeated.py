@@ -30,8 +30,16 @@ def report_if_changed(
         state_file.unlink()
     text = mask(f"{command}: cluster {folder.name}, database {database}: {message}")
     summary = {
-        "format": FORMAT, "text": text, "cluster": folder.name, "command": command, "run": "",
+        "format": FORMAT,
+        "text": text,
+        "cluster": folder.name,
+        "command": command,
+        "run": "",
         "status": "failed" if problem_id else "completed",
-        "exit_code": int(bool(problem_id)), "seconds": 0.0, "changes": 0, "chapters": [], "failed_checks": [],
-    }  # fmt: skip
+        "exit_code": int(bool(problem_id)),
+        "seconds": 0.0,
+        "changes": 0,
+        "chapters": [],
+        "failed_checks": [],
+    }
     return send_to_hooks(hooks, summary, "", timeout_s)

@@ -168,15 +168,7 @@ def run_notebooks(
         with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up) as pool:
             if chapters:
                 pool.warm()  # the first kernel boots while the notebooks are read
-            evidence.run_began(
-                chapters,
-                {
-                    key: to_injectable(value)
-                    for c in chapters
-                    for key, value in c.parameters.items()
-                    if key != "confirm"
-                },
-            )
+            evidence.run_began(chapters, _recorded_parameters(chapters))
             evidence.record_plan(plan, approvals)
             console.run_started(
                 [(c.number, c.name) for c in chapters], sum(count_steps(c.path, c.own) for c in chapters)
@@ -208,6 +200,13 @@ def run_notebooks(
         ended = result(status)
         seal_run(ended, evidence, console)
     return ended
+
+
+def _recorded_parameters(jobs: Sequence[NotebookJob]) -> dict[str, Any]:
+    parameters: dict[str, Any] = {}
+    for job in jobs:
+        parameters |= {name: to_injectable(value) for name, value in job.parameters.items() if name != "confirm"}
+    return parameters
 
 
 def seal_run(result: RunResult, evidence: RunRecorder, console: Console) -> None:

@@ -143,8 +143,11 @@ def _read_config_file(file: Path, entry: HostConfig, *, active: bool, never: boo
         elif key == "include":
             if unknown:
                 raise _unsupported_match(entry, where, unknown)
-            for included in (each for pattern in arguments for each in _included_files(pattern)):
-                _read_config_file(included, entry, active=active, never=never or not active, depth=depth + 1, by=where)
+            for pattern in arguments:
+                for included in _included_files(pattern):
+                    _read_config_file(
+                        included, entry, active=active, never=never or not active, depth=depth + 1, by=where
+                    )
         elif key not in _SUPPORTED_KEYWORDS:
             entry.ignored_keywords.append(match["key"])
         elif len(arguments) == 1 or (arguments and key in _PROXY_KEYWORDS):
@@ -293,9 +296,17 @@ def expand_tokens(setting: Setting, name: str, host: str, port: int, user: str, 
     """
     node = socket.gethostname()
     known = {
-        "%": "%", "h": host, "n": name, "p": str(port), "r": user, "u": getpass.getuser(), "d": str(Path.home()), "i": str(os.getuid()), "l": node,
+        "%": "%",
+        "h": host,
+        "n": name,
+        "p": str(port),
+        "r": user,
+        "u": getpass.getuser(),
+        "d": str(Path.home()),
+        "i": str(os.getuid()),
+        "l": node,
         "L": node.partition(".")[0],
-    }  # fmt: skip
+    }
 
     def expand(match: re.Match[str]) -> str:
         token, variable = match["token"], match["variable"]

@@ -109,7 +109,8 @@ def fan_out(work: Callable[[K], T], items: Mapping[str, K], at_once: int = _DEFA
     with concurrent.futures.ThreadPoolExecutor(max_workers=min(at_once, len(items))) as pool:
         futures = {name: pool.submit(_call_translating_errors, work, name, item) for name, item in items.items()}
     # All futures are done, because leaving the ``with`` block waits for them.
-    failed = {name: error for name, future in futures.items() if (error := future.exception())}
+    errors = {name: future.exception() for name, future in futures.items()}
+    failed = {name: error for name, error in errors.items() if error}
     if failed:
         first = next(iter(failed.values()))
         if isinstance(first, SwarmbookError) and len(failed) > 1:

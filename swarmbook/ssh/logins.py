@@ -30,4 +30,8 @@ def parse_login(text: str) -> Login:
 
 def parse_logins(entries: Iterable[str]) -> dict[str, Login]:
     """Parse entries of the form ``NAME=[USER@]ADDRESS[:PORT]`` into logins by name."""
-    return {name: parse_login(login) for name, _, login in (entry.partition("=") for entry in entries)}
+    logins = {}
+    for entry in entries:
+        name, _, login = entry.partition("=")
+        logins[name] = parse_login(login)
+    return logins

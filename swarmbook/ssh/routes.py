@@ -74,7 +74,11 @@ class RouteSettings:
         Raises:
             UsageError: The SSH configuration cannot be read, or does not determine a route.
         """
-        return {name: self.route(login) for name, _, login in (entry.partition("=") for entry in hosts)}
+        routes = {}
+        for entry in hosts:
+            name, _, login = entry.partition("=")
+            routes[name] = self.route(login)
+        return routes
 
     def route(self, login: str, jump: str | None = None, depth: int = 0) -> Route:
         """Resolve the route to one host.
@@ -294,9 +298,8 @@ def keys_to_try(route: Route, name: str) -> list[Identity]:
         else:
             unusable.append(f"{path} ({setting.where}): the key has a passphrase, or the file is only a public key")
     if not route.identities_only:
-        identities += [
-            one for each in agent_keys if (one := Identity(public=each, agent=route.agent)) not in identities
-        ]
+        offered = [Identity(public=key, agent=route.agent) for key in agent_keys]
+        identities += [identity for identity in offered if identity not in identities]
     if identities:
         return identities
     if problem is not None:

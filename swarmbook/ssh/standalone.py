@@ -52,7 +52,8 @@ class StandaloneHost(Host):
         defaults = [str(Path.home() / ".ssh" / key) for key in _DEFAULT_KEY_FILES]
         # A runbook reads ssh_key_file from its original location. A cluster, in contrast, copies the key into its
         # folder.
-        files = tuple(Setting(path, "key file") for path in [each.value for each in route.files] or defaults)
+        paths = [setting.value for setting in route.files] or defaults
+        files = tuple(Setting(path, "key file") for path in paths)
         self._route = replace(route, files=files)
 
     @property
