@@ -75,7 +75,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if params.hosts and is_standalone(params, ()):
             book.use_listed_hosts()
         return book
-    phase, injected = str(phase), namespace.get(RUN_VARIABLE)
+    phase = str(phase)
+    injected = namespace.get(RUN_VARIABLE)
     if isinstance(injected, Book):  # the notebook is being planned
         _add_import_path(injected.notebook)
         injected.turn_to(phase if phase in PHASES else injected.phase)
@@ -84,7 +85,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         # The cell is being run again, possibly with other parameters, so close the previous book.
         if isinstance(earlier := namespace.get("book"), Book):
             earlier.close()
-        interactive, headless = _is_interactive(namespace), RunFolder.of_this_process() is not None
+        interactive = _is_interactive(namespace)
+        headless = RunFolder.of_this_process() is not None
         path = None if headless else _running_notebook_path(namespace)
         own = _user_notebook(phase, path, injected if headless else None)
         file = _parameter_file(namespace) if interactive else None
@@ -92,7 +94,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if file:
             saved = load_params(file, notebook=own.path if own else None)
         if own is None:
-            params, changed = params_from_namespace(phase, namespace, saved), changed_in(phase, namespace)
+            params = params_from_namespace(phase, namespace, saved)
+            changed = changed_in(phase, namespace)
         else:
             params, changed = _user_notebook_params(own, namespace, saved, injected if headless else None, interactive)
         use_file(os.path.relpath(file, home()) if file and saved and saved.cluster == params.cluster else "")
@@ -102,7 +105,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
             _require_matching_cluster(file, params, changed, namespace)
             _show_parameters(path, file, params, changed)
         book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
-        book.notebook, book.checks_only = own, bool(headless and injected and injected["checks_only"])
+        book.notebook = own
+        book.checks_only = bool(headless and injected and injected["checks_only"])
         book.interactive = interactive
         # If the project requires a second approver, only `swarmbook run` may apply changes, using an approved plan.
         if not headless and approvers_file(home()):
@@ -216,7 +220,8 @@ def _show_parameters(notebook: Path, file: Path, params: Params, changed: Mappin
     line = f"Parameters: {shown} (cluster {params.cluster})"
     if changed:
         line += f"; changed in this notebook: {', '.join(f'{name} = {value!r}' for name, value in changed.items())}"
-    parts, plain = [tag("div", line)], [line]
+    parts = [tag("div", line)]
+    plain = [line]
     if blocks := _adapted_commands(notebook, params, shown):
         title = f"The commands on this page, for the cluster {params.cluster}"
         parts.append(tag("details", tag("summary", title), *(tag("pre", block) for block in blocks)))

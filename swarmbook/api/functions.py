@@ -46,7 +46,8 @@ def load_target(
     if not isinstance(params, Params):
         file = None if params is None else os.fspath(params)
         if file and file.endswith(".ipynb") and references(file)[0] not in PHASES:
-            only, file = [file, *([only] if isinstance(only, (str, int, Path)) else only or ())], None
+            only = [file, *([only] if isinstance(only, (str, int, Path)) else only or ())]
+            file = None
         renamed = any(override.startswith("cluster=") for override in given)
         if file is None:
             names = references(only)

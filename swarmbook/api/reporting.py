@@ -48,7 +48,8 @@ def log_collector(params: Params, folder: Path, console: Console) -> LogCollecto
         from swarmbook.book.book import Book
         from swarmbook.diagnosis.logs import collect
 
-        book, code = Book("", params), (record.error or {}).get("code")
+        book = Book("", params)
+        code = (record.error or {}).get("code")
         if not book.cluster.exists() or code in _SELF_EXPLANATORY_CODES or not phase_of(record.number).log_sources:
             return []
         console.note(f"collecting logs from {', '.join(book.params.nodes)} (at most 45 s)")

@@ -46,7 +46,8 @@ class Run:
     """
 
     def __init__(self, folder: Path | None, exit_code: int = 0) -> None:
-        self.folder, self.exit_code = folder, exit_code
+        self.folder = folder
+        self.exit_code = exit_code
 
     @property
     def ok(self) -> bool:

@@ -126,14 +126,18 @@ class Session:
         reason = missing_approval_reason(self.plan_file, self.plan, SigningKey(cluster, self.signing_key), approvers)
         if not reason:
             return
-        file, first, digest = self.plan_file, "", ""
+        file = self.plan_file
+        first = ""
+        digest = ""
         # Planning here would execute the cells of the user's notebook, so tell the user how to make the plan.
         if file is None and self._user_notebooks:
-            file, first = Path("plan.json"), "repeat the command as swarmbook plan, with --out plan.json; "
+            file = Path("plan.json")
+            first = "repeat the command as swarmbook plan, with --out plan.json; "
         elif file is None:
             # Save the plan here, because most commands have no option that saves their plan.
             plan = plan_with_progress(self.params, self.numbers, cluster)
-            file, digest = Path(f"plan-{plan.digest[-8:]}.json"), f" --approve {plan.digest}"
+            file = Path(f"plan-{plan.digest[-8:]}.json")
+            digest = f" --approve {plan.digest}"
             plan.save(file)
         raise UsageError(
             "this project requires a second approver; nothing was run",

@@ -145,7 +145,8 @@ def describe_error(error: BaseException) -> str:
     """Describe an exception, without secrets and without quoting any input that failed to parse."""
     name = type(error).__name__
     if isinstance(error, UnicodeError):  # omit the undecodable text, which may be a secret
-        reason, at = getattr(error, "reason", "") or name, getattr(error, "start", None)
+        reason = getattr(error, "reason", "") or name
+        at = getattr(error, "start", None)
         return f"{reason} at position {at}, {getattr(error, 'encoding', 'codec')}" if at is not None else str(reason)
     if (mark := getattr(error, "problem_mark", None)) is not None:
         return f"line {mark.line + 1}: {name}"
@@ -177,23 +178,23 @@ def to_swarmbook_error(
         return error
     kind = _library_group_of(error)
     if kind is not None:
-        cls, code, default_what, default_next = kind.error, kind.code, kind.what, kind.next
+        cls = kind.error
+        code = kind.code
+        default_what = kind.what
+        default_next = kind.next
     elif isinstance(error, OSError):
-        cls, (code, default_what, default_next) = WorldError, _describe_os_error(error)
+        cls = WorldError
+        (code, default_what, default_next) = _describe_os_error(error)
     elif isinstance(error, UnicodeError):
-        cls, code, default_what, default_next = (
-            WorldError,
-            Code.NOT_TEXT,
-            "the text is not valid UTF-8",
-            "save it as UTF-8",
-        )
+        cls = WorldError
+        code = Code.NOT_TEXT
+        default_what = "the text is not valid UTF-8"
+        default_next = "save it as UTF-8"
     elif isinstance(error, EOFError):
-        cls, code, default_what, default_next = (
-            WorldError,
-            Code.CONNECTION_BROKE,
-            "a file or connection ended unexpectedly",
-            "run it again",
-        )
+        cls = WorldError
+        code = Code.CONNECTION_BROKE
+        default_what = "a file or connection ended unexpectedly"
+        default_next = "run it again"
     else:
         return internal_error(error)
     file = error.filename if isinstance(error, OSError) else None

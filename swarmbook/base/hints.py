@@ -8,7 +8,8 @@ from swarmbook.base.text import shell_quoted
 
 _COMMAND_WITH_PARAMS = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
 _SSH_WITHOUT_SUDO = re.compile(r"\bswarmbook ssh (?!--sudo)")
-_file, _sudo = "", False
+_file = ""
+_sudo = False
 
 
 def use_file(file: str) -> None:

@@ -41,7 +41,8 @@ class BadInput(ValueError):
     """A problem that stops the reading of a file. The caller converts it to an error that names the file."""
 
     def __init__(self, line: int, what: str, fix: str, key: str = "") -> None:
-        self.problem, self.key = Problem(line, what, fix), key
+        self.problem = Problem(line, what, fix)
+        self.key = key
         super().__init__(str(self.problem))
 
 
@@ -107,28 +108,30 @@ def compose_yaml(text: str, max_values: int = _MAX_VALUES, loader: Any = yaml.Sa
                 anchors[event.anchor] = size, 0
         elif isinstance(event, yaml.AliasEvent):
             size, levels = anchors.get(str(event.anchor), (1, 0))
-            values, deepest = values + size, max(deepest, len(stack) + levels)
+            values = values + size
+            deepest = max(deepest, len(stack) + levels)
         elif isinstance(event, yaml.CollectionStartEvent):
             stack.append((event.anchor or "", values, deepest, 0.5 if isinstance(event, yaml.MappingStartEvent) else 1))
             entries.append(0)
             # An alias inside the collection that it refers to would nest endlessly. To reject such an alias, give the
             # anchor the maximum depth until the collection is closed.
             anchors[event.anchor or ""] = 1, MAX_DEPTH
-            values, deepest = values + 1, len(stack)
+            values = values + 1
+            deepest = len(stack)
         elif isinstance(event, yaml.CollectionEndEvent):
             anchor, before, outer, _ = stack.pop()
             entries.pop()
             anchors[anchor] = values - before, deepest - len(stack)
             deepest = max(deepest, outer)
         if deepest > MAX_DEPTH:
-            what, fix = f"nested more than {MAX_DEPTH} levels deep", "remove the extra levels"
+            what = f"nested more than {MAX_DEPTH} levels deep"
+            fix = "remove the extra levels"
         elif values > max_values:
-            what, fix = f"more than {max_values:,} values, with aliases expanded", "remove values or aliases"
+            what = f"more than {max_values:,} values, with aliases expanded"
+            fix = "remove values or aliases"
         elif entries and entries[-1] > _MAX_ENTRIES:
-            what, fix = (
-                f"more than {_MAX_ENTRIES:,} entries in one list or mapping",
-                "keep only the entries that you need",
-            )
+            what = f"more than {_MAX_ENTRIES:,} entries in one list or mapping"
+            fix = "keep only the entries that you need"
         else:
             continue
         raise BadInput(event.start_mark.line + 1 if event.start_mark else 0, what, fix, key)

@@ -15,7 +15,8 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 
 #: The minimum and the preferred limit on open files. A run on seven nodes uses less than half of the minimum.
-_MIN_OPEN_FILES, _PREFERRED_OPEN_FILES = 256, 4096
+_MIN_OPEN_FILES = 256
+_PREFERRED_OPEN_FILES = 4096
 
 
 @contextlib.contextmanager

@@ -27,7 +27,8 @@ _PUBLIC_KEY_PREFIX = b"\xa1\x44\x03\x42\x00\x04"
 # registered.
 _JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
 _PARTIAL_JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{0,60}(?:-[0-9a-z]{0,29})?")
-_JOIN_TOKEN_PREFIX, _JOIN_TOKEN_LENGTH = "SWMTKN-1-", 101
+_JOIN_TOKEN_PREFIX = "SWMTKN-1-"
+_JOIN_TOKEN_LENGTH = 101
 
 
 def _base64_forms(data: bytes) -> Iterator[str]:
@@ -44,7 +45,8 @@ def _base64_forms(data: bytes) -> Iterator[str]:
 
 def _escaped_forms(value: str) -> Iterator[str]:
     yield value
-    plain, wide = json.dumps(value)[1:-1], json.dumps(value, ensure_ascii=False)[1:-1]
+    plain = json.dumps(value)[1:-1]
+    wide = json.dumps(value, ensure_ascii=False)[1:-1]
     yield from (
         plain,
         wide,
@@ -199,7 +201,8 @@ class SecretFinder:
         The tail is extended if the split would fall inside a match.
         """
         at = len(text) - keep
-        done, parts = 0, []
+        done = 0
+        parts = []
         for start, end in self.spans(text, names):
             if end > at:
                 at = min(at, start)

@@ -53,7 +53,8 @@ REFERENCE_PATTERN = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~
 _EXTERNAL_REFERENCE = re.compile(r"(env|file):(.+)")
 _registered_secrets: set[str] = set()
 _exempt_names: set[str] = set()
-_finder, _values_in_finder = SecretFinder(), set[str]()
+_finder = SecretFinder()
+_values_in_finder = set[str]()
 _watched: dict[Path, dict[str, tuple[int, int]]] = {}
 _folder_mtimes: dict[Path, int] = {}
 _lock = threading.RLock()
@@ -254,7 +255,8 @@ class StreamMask:
 
     def flush(self) -> str:
         """Return the masked buffer at the end of the stream."""
-        held, self._buffer = self._buffer, ""
+        held = self._buffer
+        self._buffer = ""
         return mask(held)
 
 

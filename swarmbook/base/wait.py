@@ -81,8 +81,11 @@ def wait_for(
         WaitTimeout: The condition did not hold in time. The error includes the last observed state.
     """
     started = clock()
-    pause, slept = first_s, 0.0
-    deadline, measured_at, advance = started + timeout_s, started, ""
+    pause = first_s
+    slept = 0.0
+    deadline = started + timeout_s
+    measured_at = started
+    advance = ""
     with doing("", f"waiting for: {what}") as report:
         while True:
             probe_started = clock()
@@ -95,9 +98,11 @@ def wait_for(
                 return state
             now = clock()
             if progress and now >= min(measured_at + _PROGRESS_INTERVAL_S, deadline):
-                latest, measured_at = progress(), clock()
+                latest = progress()
+                measured_at = clock()
                 if latest:
-                    advance, deadline = latest, measured_at + timeout_s
+                    advance = latest
+                    deadline = measured_at + timeout_s
                 elif measured_at > deadline - timeout_s + _SHOW_PROGRESS_S:
                     advance = ""
             left = deadline - now

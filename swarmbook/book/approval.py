@@ -40,7 +40,8 @@ def confirm(book: Book, changes: Iterable[Change]) -> None:
         if change.word is not None:
             words.setdefault(change.word, []).append(change)
     for word, guarded in words.items():
-        confirmation, items = typed(word, guarded), [f"{change.host}: {sentence(change)}" for change in guarded]
+        confirmation = typed(word, guarded)
+        items = [f"{change.host}: {sentence(change)}" for change in guarded]
         if book.params.confirm == confirmation or book.grants(confirmation, items):
             continue
         raise ConfirmationMissing(

@@ -110,10 +110,8 @@ class Book:
 
     def use_listed_hosts(self) -> None:
         """Work on the hosts in the parameter ``hosts``, which may be empty, instead of on a cluster's nodes."""
-        self.standalone, self._all_params = (
-            True,
-            self._all_params.model_copy(update={"nodes": host_names(self._all_params)}),
-        )
+        self.standalone = True
+        self._all_params = self._all_params.model_copy(update={"nodes": host_names(self._all_params)})
         self.turn_to(self.phase)
 
     @property

@@ -53,7 +53,8 @@ def plan_notebook(notebook: UserNotebook, params: Params, earlier: PlannedBook) 
     Raises:
         SwarmbookError: The run would stop at this error.
     """
-    name, steps = notebook.reference, earlier.ahead.steps
+    name = notebook.reference
+    steps = earlier.ahead.steps
     if earlier.ahead.unplannable_reason or earlier.ahead.absent or notebook.is_plain:
         reason = "the whole notebook will run" if notebook.is_plain else "the cluster is not ready"
         steps.append(PlannedStep(name, notebook.path.name, unknown=reason))
@@ -65,10 +66,13 @@ def plan_notebook(notebook: UserNotebook, params: Params, earlier: PlannedBook) 
     book = PlannedBook(name, params, earlier.cluster)
     if is_standalone(params, [name]):
         book.use_listed_hosts()
-    book.notebook, book.checks_only, book.ahead = notebook, True, earlier.ahead
+    book.notebook = notebook
+    book.checks_only = True
+    book.ahead = earlier.ahead
     namespace: dict[str, Any] = {"__name__": "__main__", "display": lambda *_, **__: None, RUN_VARIABLE: book}
     pending = any(step.changes for step in steps)
-    path, modules = list(sys.path), set(sys.modules)
+    path = list(sys.path)
+    modules = set(sys.modules)
     os.environ.setdefault("MPLBACKEND", "Agg")
     try:
         with contextlib.redirect_stdout(io.StringIO()):

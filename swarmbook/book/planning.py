@@ -40,7 +40,8 @@ class PlannedBook(Book):
                 raise self.notebook.usage_error(f"two steps are named {step.name}", next="give each step its own name")
             self.observing = True
             plan_step(self, step)
-        self.observing, self.incomplete = False, True
+        self.observing = False
+        self.incomplete = True
         return StepResult((), CheckTable(()), (), 0, 0.0)
 
     @property
@@ -91,7 +92,8 @@ def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
     if (not step.asks_nodes or book.ready()) and not (step.reads_data and ahead.restored):
         try:
             with book.asking():
-                found, observed = step.observe(book), True
+                found = step.observe(book)
+                observed = True
         except OutOfOrder:
             # OutOfOrder is expected if an earlier step of the plan would create this step's prerequisites. In every
             # other case, it is a real error.

@@ -33,7 +33,8 @@ def ask_cached(book: Book, host: Host, probe: Probe[T], *, quiet: bool = False) 
             book.transcript.record(host.name, command, 0, 0.0)
         with understood(host.name):
             return probe.read(facts)
-    started, outputs = time.monotonic(), list[Facts]()
+    started = time.monotonic()
+    outputs = list[Facts]()
     answer = host.ask(_with_captured_output(probe, outputs), quiet=quiet)
     probe_cache.put(cache_key, started, outputs[0])
     return answer

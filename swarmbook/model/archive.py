@@ -154,7 +154,8 @@ def _parse_span(text: str) -> Span:
 
 def missing_spans(segments: Iterable[Segment], after: int, through: int) -> list[Span]:
     """List the ranges of numbers from ``after + 1`` to ``through`` that no segment covers."""
-    found, at = [], after
+    found = []
+    at = after
     for first, last in [*sorted(segment.span for segment in segments if segment.span), (through + 1, through + 1)]:
         if at < min(first - 1, through):
             found.append((at + 1, min(first - 1, through)))

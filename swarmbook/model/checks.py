@@ -209,7 +209,8 @@ class CheckTable(Table):
     """
 
     def __init__(self, checks: Iterable[Check], next: str = "") -> None:
-        self.checks, self._next = list(checks), next
+        self.checks = list(checks)
+        self._next = next
         columns = ["host", "check", "wanted", "seen", "result"]
         super().__init__(columns, [[c.host, c.name, c.wanted, c.seen, "ok" if c.ok else "FAILED"] for c in self.checks])
 

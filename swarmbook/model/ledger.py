@@ -126,7 +126,8 @@ class Ledger:
                 now = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
                 line = encode_event({**fields, "seq": number, "time": now, "event": event, "prev": previous_hash})
                 data += line + b"\n"
-                number, previous_hash = number + 1, _hash(line)
+                number = number + 1
+                previous_hash = _hash(line)
             self._cached_end = (-1, 0, INITIAL_HASH)
             view = memoryview(bytes(data))
             while view:
@@ -236,7 +237,8 @@ def read_chain(data: bytes) -> Chain:
         lines.append(unfinished)
     events: list[dict[str, Any]] = []
     torn: list[int] = []
-    previous_hash, index = INITIAL_HASH, 0
+    previous_hash = INITIAL_HASH
+    index = 0
     reported = b'"what":"torn line"' in data
     while index < len(lines):
         skipped = _count_torn_lines(lines, index, len(events)) if reported else 0
@@ -249,7 +251,8 @@ def read_chain(data: bytes) -> Chain:
                 skipped = 1  # the last line is incomplete, because its write was interrupted
         raw = b"\n".join(lines[index : index + max(1, skipped)])
         torn += range(index + 1, index + 1 + skipped)
-        previous_hash, index = _hash(raw), index + max(1, skipped)
+        previous_hash = _hash(raw)
+        index = index + max(1, skipped)
     return Chain(tuple(events), len(lines), previous_hash, tuple(torn))
 
 

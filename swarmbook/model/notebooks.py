@@ -160,10 +160,12 @@ class UserNotebook:
     """
 
     def __init__(self, name: str) -> None:
-        self.reference, self.path = name, notebook_path(name)
+        self.reference = name
+        self.path = notebook_path(name)
         sources, kernel = self._read_code_cells()
         self.is_plain = not any("open_book(" in source for _, source, _ in sources)
-        self.kernel, self.language = str(kernel.get("name", "")), str(kernel.get("language", "python"))
+        self.kernel = str(kernel.get("name", ""))
+        self.language = str(kernel.get("language", "python"))
         self.cells = [self._parse_cell(*each) for each in sources]
         #: The Python files beside the notebook that it imports, directly or through each other.
         self.modules: list[Path] = []

@@ -214,7 +214,8 @@ class Coverage:
         waiting = sorted(
             ((segment.span, segment) for segment in self.segments if segment.span), key=lambda each: -each[0][0]
         )
-        parts, at = [], self.number
+        parts = []
+        at = self.number
         while at < number:
             usable = []
             while waiting and waiting[-1][0][0] <= at + 1:
@@ -236,7 +237,8 @@ def coverage_of(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owne
 
     ``snapshots`` and ``segments`` must be sorted oldest first. For ``owner``, see :attr:`Snapshot.owner`.
     """
-    found, owned = [], [segment for segment in segments if segment.owner == owner]
+    found = []
+    owned = [segment for segment in segments if segment.owner == owner]
     for base in snapshots:
         own = [segment for segment in owned if segment.history == base.history]
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
@@ -263,7 +265,8 @@ def plan_restore(
     coverages = coverage_of(snapshots, segments, owner)
     if target.at is None:
         return _plan_to_gtid(target, coverages)
-    at, owned = target.at, [segment for segment in segments if segment.owner == owner]
+    at = target.at
+    owned = [segment for segment in segments if segment.owner == owner]
     covering = [
         segment for segment in owned if segment.since and segment.until and segment.since <= at <= segment.until
     ]
@@ -290,7 +293,8 @@ def plan_restore(
 def _plan_to_indexed_time(
     at: datetime, coverages: Sequence[Coverage], covering: Sequence[Segment], index_of: Callable[[Segment], bytes]
 ) -> RestorePlan | Refusal:
-    second, history = int(at.timestamp()), covering[-1].history
+    second = int(at.timestamp())
+    history = covering[-1].history
     covering = [segment for segment in covering if segment.history == history]
     index = read_index(b"".join(map(index_of, covering)))
     if clocks_disagree(index, second):

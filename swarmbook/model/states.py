@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
-PENDING, RUNNING, COMPLETED, FAILED = "pending", "running", "completed", "failed"
-TIMEOUT, INTERRUPTED, KERNEL_DIED, NOT_RUN = "timeout", "interrupted", "kernel-died", "not-run"
+PENDING = "pending"
+RUNNING = "running"
+COMPLETED = "completed"
+FAILED = "failed"
+TIMEOUT = "timeout"
+INTERRUPTED = "interrupted"
+KERNEL_DIED = "kernel-died"
+NOT_RUN = "not-run"
 #: The state of an interactive notebook in which the user ran some steps and skipped the others.
 PARTIAL = "partial"
 #: The states of notebooks and cells that were never started.

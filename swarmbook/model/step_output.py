@@ -71,7 +71,8 @@ class StepOutput:
         """Parse the output of any supported format. Newer or damaged data yields at most the counts."""
         if FORMAT.refusal(data.get("format")):
             return cls()
-        changes, checks = data.get("changes"), data.get("checks")
+        changes = data.get("changes")
+        checks = data.get("checks")
         counts = Counts.from_json(data)
         if not isinstance(changes, list) or not isinstance(checks, list):
             return cls(counts=counts)

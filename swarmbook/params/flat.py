@@ -55,7 +55,8 @@ def read_flat_yaml(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mist
     lines: dict[str, int] = {}
     mistakes: list[Mistake] = []
     for key_node, value_node in root.value:
-        key, line = str(key_node.value), key_node.start_mark.line + 1
+        key = str(key_node.value)
+        line = key_node.start_mark.line + 1
         if "\xa0" in key:
             mistakes += _invisible_character(text, line)
             continue
@@ -86,7 +87,8 @@ class _DecimalOnlyLoader(yaml.SafeLoader):
         if node.tag.endswith(":timestamp"):  # dates are text, as in papermill
             return self.construct_scalar(node)  # type: ignore[arg-type]
         if node.tag.endswith((":int", ":float")):
-            line, written = node.start_mark.line + 1, node.value.replace("_", "")
+            line = node.start_mark.line + 1
+            written = node.value.replace("_", "")
             if ":" in written:
                 raise BadInput(line, "YAML reads digits with a colon as a base-60 number", "put the value in quotes")
             # A single digit such as 07 has the same value in octal and decimal, so it is accepted.

@@ -26,7 +26,8 @@ class PhaseView:
     """
 
     def __init__(self, params: BaseModel, phase: str, allowed: Collection[str]) -> None:
-        self._params, self._allowed = params, frozenset(allowed)
+        self._params = params
+        self._allowed = frozenset(allowed)
         self.phase = phase
 
     def __getattr__(self, name: str) -> object:

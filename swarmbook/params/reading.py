@@ -275,7 +275,8 @@ def differing(kept: Params, given: Params, named: Iterable[str] = ()) -> str:
     Parameters that apply to a single run, such as ``confirm``, are compared only if they are in ``named``.
     """
     ignored = _PER_RUN_PARAMETERS - set(named)
-    old, new = kept.model_dump(exclude=ignored), given.model_dump(exclude=ignored)
+    old = kept.model_dump(exclude=ignored)
+    new = given.model_dump(exclude=ignored)
     return "\n".join(
         f"{name}: was {old.get(name, 'the default')!r}, now {new.get(name, 'the default')!r}"
         for name in old | new

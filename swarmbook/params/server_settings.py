@@ -82,7 +82,8 @@ def canonical_name(name: str) -> str:
 
 def refused_settings(names: Iterable[str]) -> list[str]:
     """Explain each forbidden or duplicate setting among entries of the form ``NAME`` or ``NAME=VALUE``."""
-    problems, seen = [], set[str]()
+    problems = []
+    seen = set[str]()
     for entry in names:
         name, _, value = (part.strip() for part in entry.partition("="))
         plain = canonical_name(name)

@@ -84,7 +84,8 @@ def missing_approval_reason(file: Path | None, plan: Plan | None, signing: Signi
         return "the operator has no personal signing key"
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
         # Sign a test message to identify the operator, because only a signature proves that the operator holds the key.
-        proof, message = Path(folder, "proof"), b"operator"
+        proof = Path(folder, "proof")
+        message = b"operator"
         try:
             proof.write_bytes(signing.sign(message, trust=False))
         except CannotSign as reason:
@@ -112,7 +113,9 @@ def audit_approvals(record: Record, operator: SignatureInfo, policy: Policy) -> 
     plan = (record.folder / FILE).read_bytes() if files else b""
     if files and (record.plan is None or record.plan.digest != DIGEST_PREFIX + hashlib.sha256(plan).hexdigest()):
         raise AuditMismatch(f"{FILE} is not the plan that the ledger names")
-    began, lines, independent = datetime.fromtimestamp(record.began, timezone.utc), [], False
+    began = datetime.fromtimestamp(record.began, timezone.utc)
+    lines = []
+    independent = False
     for path in files:
         try:
             verdict = verify(plan, path, policy.signers, began, namespace=APPROVAL_NAMESPACE)

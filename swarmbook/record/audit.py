@@ -152,7 +152,9 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         facts["notes"] = (
             f"{', '.join(leftovers)}: left over from an interrupted save and ignored; the original file is intact",
         )
-    manifest_data, raw, key = None, b"", ""
+    manifest_data = None
+    raw = b""
+    key = ""
     if (folder / manifest.FILE).is_file():
         raw = (folder / manifest.FILE).read_bytes()
         manifest_data = _parse_manifest(folder, raw)
@@ -238,7 +240,8 @@ def _check_signature(folder: Path, raw: bytes, manifest_data: dict[str, Any]) ->
 
     This check comes first, because comparing files with a forged manifest proves nothing.
     """
-    path, claimed = folder / manifest.SIGNATURE, manifest_data["signer"]
+    path = folder / manifest.SIGNATURE
+    claimed = manifest_data["signer"]
     if not path.is_file():
         if claimed:
             raise AuditMismatch(f"{manifest.SIGNATURE} is missing: the manifest names {claimed} as its signing key")
@@ -353,7 +356,8 @@ def _check_summary_and_notebooks_match_ledger(folder: Path, chain: Chain) -> Non
             if summary[name] != end.get(name):
                 raise AuditMismatch(f"summary.json: {name} is {summary[name]}, but the ledger records {end.get(name)}")
         for chapter in summary["chapters"]:
-            number, status = chapter["number"], chapter["status"]
+            number = chapter["number"]
+            status = chapter["status"]
             if status != reported.pop(number, "not-run"):
                 raise AuditMismatch(
                     f"summary.json: {number} {chapter['name']} is {status}, which does not match the ledger"

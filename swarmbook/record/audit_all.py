@@ -115,7 +115,8 @@ def _previous_run(chains: Mapping[str, Chain | None], report: Report) -> str:
 
 def _was_extended(chains: Mapping[str, Chain | None], name: str, successor: Report) -> bool:
     """Tell whether lines were appended to a run's ledger after the next run recorded the ledger's last hash."""
-    chain, after = chains[name], chains[Path(successor.folder).name]
+    chain = chains[name]
+    after = chains[Path(successor.folder).name]
     recorded_head = (previous_link(after) or {}).get("head") if after is not None else None
     return chain is not None and chain.head != recorded_head
 

@@ -44,7 +44,8 @@ def check_identity(chain: Chain, policy: Policy) -> None:
     Raises:
         AuditMismatch: The ledger belongs to another cluster or another run.
     """
-    run, cluster = str(chain.run.get("run", "")), str(chain.run.get("cluster", ""))
+    run = str(chain.run.get("run", ""))
+    cluster = str(chain.run.get("cluster", ""))
     if policy.cluster and cluster != policy.cluster:
         raise AuditMismatch(
             f"a run of another cluster: found {cluster or '(none)'}, expected {policy.cluster}",

@@ -35,7 +35,8 @@ _PREDICATE_TYPE = "https://slsa.dev/provenance/v1"
 #: The build type, which defines the meaning of the parameters and dependencies; see docs/records.md.
 _BUILD_TYPE = "urn:swarmbook:run:v1"
 _BUILDER_ID = "urn:swarmbook"
-_MANIFEST, _SIGNER = "manifest.json", "signer.pub"
+_MANIFEST = "manifest.json"
+_SIGNER = "signer.pub"
 
 
 def pre_auth_encoding(payload_type: str, payload: bytes) -> bytes:
@@ -46,7 +47,9 @@ def pre_auth_encoding(payload_type: str, payload: bytes) -> bytes:
 
 def build_statement(raw: bytes, chain: Chain, materials: Iterable[Material]) -> dict[str, Any]:
     """Build the in-toto statement of a sealed run from the manifest's bytes, the ledger and the deployed software."""
-    manifest, run, end = json.loads(raw), chain.run, chain.end or {}
+    manifest = json.loads(raw)
+    run = chain.run
+    end = chain.end or {}
     files = [(entry["path"], entry["sha256"]) for entry in manifest["files"]]
     subjects = [(_MANIFEST, hashlib.sha256(raw).hexdigest()), *files]
     return {
@@ -148,7 +151,8 @@ def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> st
         raise _invalid_envelope_error("it is signed, but the manifest is not")
     try:
         envelope = json.loads((folder / FILE).read_bytes())
-        kind, payload = envelope["payloadType"], base64.b64decode(envelope["payload"], validate=True)
+        kind = envelope["payloadType"]
+        payload = base64.b64decode(envelope["payload"], validate=True)
         (signature,) = envelope["signatures"]
         public = (folder / _SIGNER).read_text("utf-8")
         signer = load_ssh_public_key(public.strip().encode())

@@ -126,14 +126,13 @@ class RunRecorder:
         reason: str = "",
         signatures: Sequence[tuple[Path, SignatureInfo]] = (),
     ) -> None:
-        self._reason, self._signatures = reason or os.environ.get("SWARMBOOK_REASON", ""), signatures
-        self.folder, self.cluster, self.signing, self.parent, self.note = (
-            folder.absolute(),
-            cluster,
-            signing,
-            parent,
-            note,
-        )
+        self._reason = reason or os.environ.get("SWARMBOOK_REASON", "")
+        self._signatures = signatures
+        self.folder = folder.absolute()
+        self.cluster = cluster
+        self.signing = signing
+        self.parent = parent
+        self.note = note
         self.ledger = Ledger(self.folder)
         self.trouble: SwarmbookError | None = None
         self._nodes: dict[str, dict[str, str]] = {"host_keys": {}, "addresses": {}}
@@ -158,7 +157,8 @@ class RunRecorder:
             "host_keys": {node.name: node.host_key for node in nodes},
             "addresses": {node.name: node.private_address for node in nodes},
         }
-        changed, self._nodes = current != self._nodes, current
+        changed = current != self._nodes
+        self._nodes = current
         return dict(current) if changed else {}
 
     def _save_head(self) -> None:

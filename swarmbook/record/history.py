@@ -32,7 +32,10 @@ from swarmbook.record.reader import read_record
 from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders, run_order
 from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, verify
 
-VERIFIED, MISSING, ALTERED, UNFINISHED = "verified", "MISSING", "ALTERED", "unfinished"
+VERIFIED = "verified"
+MISSING = "MISSING"
+ALTERED = "ALTERED"
+UNFINISHED = "unfinished"
 _INTEGRITY_BY_CODE = {
     "": VERIFIED,
     Code.RECORD_UNFINISHED.value: UNFINISHED,
@@ -243,7 +246,8 @@ def history_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
 
 def history_csv(entries: Sequence[Entry]) -> str:
     """Render the runs as CSV. Text that a spreadsheet would evaluate as a formula gets a leading apostrophe."""
-    table, stream = history_table(entries), io.StringIO()
+    table = history_table(entries)
+    stream = io.StringIO()
     # In some locales, a spreadsheet also starts a new cell after a semicolon or a tab.
     formula = re.compile(r"""(^|[;\t\n])(?=[\s"]*[-=+@\uff1d\uff0b\uff0d\uff20])""")
     writer = csv.writer(stream, quoting=csv.QUOTE_ALL)

@@ -55,9 +55,14 @@ def _run_row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
         recorded = [NotebookRecord.from_json(data) for data in summary["chapters"]]
         chapters = [chapter for chapter in recorded if chapter.reached]
-        status, seconds, changes = str(summary["status"]), float(summary["seconds"]), int(summary["changes"])
+        status = str(summary["status"])
+        seconds = float(summary["seconds"])
+        changes = int(summary["changes"])
     except (OSError, ValueError, LookupError, TypeError, AttributeError):
-        chapters, status, seconds, changes = [], states.RUNNING, 0.0, 0
+        chapters = []
+        status = states.RUNNING
+        seconds = 0.0
+        changes = 0
     steps = [step for chapter in chapters for step in chapter.steps]
     failed = sum(step.failed for step in steps)
     page = f"{folder.name}/report.html" if (folder / "report.html").exists() else f"{folder.name}/"

@@ -15,9 +15,11 @@ from swarmbook.record import crate, envelope
 from swarmbook.record.reader import from_chain
 from swarmbook.record.signing import CannotSign, SigningKey, to_pem
 
-FILE, SIGNATURE = "manifest.json", "manifest.json.sig"
+FILE = "manifest.json"
+SIGNATURE = "manifest.json.sig"
 #: The names of the files that hold the signer's public key, in OpenSSH and in PEM format.
-SIGNER_FILE, SIGNER_PEM_FILE = "signer.pub", "signer.pem"
+SIGNER_FILE = "signer.pub"
+SIGNER_PEM_FILE = "signer.pem"
 
 
 def canonical_json(manifest: Mapping[str, Any]) -> bytes:
@@ -37,7 +39,8 @@ def covered_files(folder: Path) -> Iterator[tuple[str, Path]]:
 
 def hash_and_size(path: Path) -> tuple[str, int]:
     """Return a file's SHA-256 and size."""
-    digest, size = hashlib.sha256(), 0
+    digest = hashlib.sha256()
+    size = 0
     with path.open("rb") as stream:
         while chunk := stream.read(1 << 20):
             digest.update(chunk)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from swarmbook.base.codes import Code
 
 #: An audit's exit codes for a mismatch, an unreadable run, and an intact but untrusted run.
-EXIT_MISMATCH, EXIT_UNREADABLE, EXIT_UNTRUSTED = 1, 2, 4
+EXIT_MISMATCH = 1
+EXIT_UNREADABLE = 2
+EXIT_UNTRUSTED = 4
 
 
 class AuditMismatch(Exception):
@@ -16,5 +18,6 @@ class AuditMismatch(Exception):
 
     def __init__(self, finding: str, exit_code: int = EXIT_MISMATCH, code: Code | None = None, next: str = "") -> None:
         super().__init__(finding)
-        self.exit_code, self.next = exit_code, next
+        self.exit_code = exit_code
+        self.next = next
         self.code = code or (Code.RECORD_NOT_READ if exit_code == EXIT_UNREADABLE else Code.RECORD_CHANGED)

@@ -63,7 +63,8 @@ def notebook_html(notebook: Any, title: str, exists: Callable[[str], bool] = lam
 
 
 def _code_cell_html(cell: Any) -> Markup:
-    source, tags = tag("pre", tag("code", cell.source)), cell.metadata.get("tags", [])
+    source = tag("pre", tag("code", cell.source))
+    tags = cell.metadata.get("tags", [])
     if set(tags) & set(PARAMETER_TAGS):
         return collapsible("Parameters" if "parameters" in tags else "Parameters of this run", "", source)
     metadata = cell.metadata.get("papermill", {})

@@ -53,7 +53,8 @@ def read_executed_notebook(path: Path) -> Any:
 
 def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecord:
     """Read a step's result from its executed cell. ``number`` and ``chapter`` identify the notebook."""
-    metadata, shown = cell.metadata.get("papermill", {}), read_outputs(cell.get("outputs", []))
+    metadata = cell.metadata.get("papermill", {})
+    shown = read_outputs(cell.get("outputs", []))
     step = StepRecord(
         number,
         chapter,
@@ -77,7 +78,8 @@ def mark_caveats(cells: Iterable[Any], notebook: UserNotebook) -> None:
     numbers = {cell.source.strip(): cell.number for cell in notebook.cells}
     uncalled = notebook.uncalled_steps()
     for cell in (cell for cell in cells if cell.cell_type == "code"):
-        source, caveats = cell.source.strip(), dict[str, Any]()
+        source = cell.source.strip()
+        caveats = dict[str, Any]()
         is_edited = source not in numbers and "injected-parameters" not in cell.metadata.get("tags", [])
         if source in unknown or is_edited:
             caveats["unknown_effects"] = True
@@ -110,7 +112,8 @@ def step_titles(nb: Any) -> list[str | None]:
         is_step = cell.cell_type == "code" and cell.source.strip() and "bootstrap" not in tags[index]
         if cell.cell_type == "code" and not opened and "open_book(" in cell.source:
             # The cell that calls open_book is a step only if it also uses `book`, so that this work is recorded.
-            opened, is_step = True, re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
+            opened = True
+            is_step = re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
         is_step = is_step and index > start and (title or opened)
         untitled = f"Code cell {1 + sum(map(bool, titles))}"
         titles.append((title or untitled) if is_step or cell.metadata.get(_CAVEATS_KEY) else None)
@@ -118,7 +121,8 @@ def step_titles(nb: Any) -> list[str | None]:
 
 
 def _step_heading(source: str) -> str | None:
-    heading, fenced = None, False
+    heading = None
+    fenced = False
     for line in source.splitlines():
         if line.lstrip().startswith(("```", "~~~")):
             fenced = not fenced

@@ -49,7 +49,8 @@ def read_record(folder: Path) -> Record:
     except UsageError:
         raise
     except (LookupError, TypeError, ValueError, AttributeError) as error:
-        what, details = "the record of this run cannot be read: it is damaged", repr(error)[:200]
+        what = "the record of this run cannot be read: it is damaged"
+        details = repr(error)[:200]
         raise UsageError(
             what, where=str(folder), seen=details, next=f"swarmbook audit {shell_quoted(folder)}"
         ) from error
@@ -71,7 +72,8 @@ def read_unbroken(folder: Path) -> Record:
     try:
         return from_chain(folder, chain)
     except (LookupError, TypeError, ValueError, AttributeError) as error:
-        what, details = "the run's ledger is intact, but has an unexpected format", repr(error)[:200]
+        what = "the run's ledger is intact, but has an unexpected format"
+        details = repr(error)[:200]
         raise UsageError(
             what, where=str(folder), seen=details, next=f"swarmbook audit {shell_quoted(folder)}"
         ) from error
@@ -181,7 +183,8 @@ class _RecordBuilder:
             getattr(self, f"_handle_{event.get('event')}", self._ignore)(event)
 
     def record(self, folder: Path) -> Record:
-        run, end = self._run, self._end
+        run = self._run
+        end = self._end
         for at, step in enumerate(self._steps):
             self._steps[at] = replace(
                 step,
@@ -190,7 +193,8 @@ class _RecordBuilder:
                 commands=tuple(self._commands_by_step.get(at, ())),
             )
         began = _parse_time(run.get("time")) or _folder_time(folder)
-        parent, chapters = run.get("parent") or {}, run.get("chapters") or ()
+        parent = run.get("parent") or {}
+        chapters = run.get("chapters") or ()
         versions = {name: run[name] for name in ("swarmbook", "python", "interpreter") if run.get(name)}
         elapsed = max(0.0, self._last_event_time - began) if began else 0.0
         notebooks = []
@@ -235,7 +239,8 @@ class _RecordBuilder:
         self._run = event
         self._handle_nodes(event)
         for chapter in event.get("chapters") or ():
-            number, name = str(chapter["number"]), str(chapter["name"])
+            number = str(chapter["number"])
+            name = str(chapter["name"])
             notebook = str(chapter.get("notebook") or f"{number}_{name}.ipynb")
             self._chapters[number] = NotebookRecord(number, name, states.NOT_RUN, notebook=notebook)
 
@@ -253,7 +258,8 @@ class _RecordBuilder:
         self._end = event
 
     def _handle_chapter(self, event: Event) -> None:
-        number, name = str(event.get("number")), str(event.get("name"))
+        number = str(event.get("number"))
+        name = str(event.get("name"))
         known = self._chapters.get(number) or NotebookRecord(number, name, "", notebook=f"{number}_{name}.ipynb")
         self._chapters[number] = replace(
             known,
@@ -265,12 +271,15 @@ class _RecordBuilder:
         self._current_step = None
 
     def _handle_step(self, event: Event) -> None:
-        title, status = str(event.get("title")), str(event.get("status") or states.COMPLETED)
-        number, chapter = str(event.get("number")), str(event.get("chapter"))
+        title = str(event.get("title"))
+        status = str(event.get("status") or states.COMPLETED)
+        number = str(event.get("number"))
+        chapter = str(event.get("chapter"))
         if number not in self._chapters:
             notebook = f"{number}_{chapter}.ipynb"
             self._chapters[number] = NotebookRecord(number, chapter, states.RUNNING, notebook=notebook)
-        when, seconds = _parse_time(event.get("time")), float(event.get("seconds") or 0)
+        when = _parse_time(event.get("time"))
+        seconds = float(event.get("seconds") or 0)
         current = self._steps[self._current_step] if self._current_step is not None else None
         if current is None or (current.number, current.title) != (number, title) or status == states.RUNNING:
             self._steps.append(

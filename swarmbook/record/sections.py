@@ -292,7 +292,8 @@ def steps_section(record: Record) -> Markup:
     parts: list[object] = []
     budget = _CharacterBudget(_MAX_COMMAND_CHARACTERS)
     for chapter in record.chapters:
-        proof, name = _RESUME_LABELS.get(chapter.proof, ""), f"{chapter.number} {chapter.name}"
+        proof = _RESUME_LABELS.get(chapter.proof, "")
+        name = f"{chapter.number} {chapter.name}"
         took = tag("small", format_duration(chapter.seconds), class_="num")
         badge = status_badge(chapter.status, chapter.steps)
         label = tag("small", proof) if proof else ""

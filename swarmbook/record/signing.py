@@ -123,7 +123,8 @@ class SigningKey:
             else git_config(cluster.root, "user.signingkey")
         )
         if named:
-            self._path, self.source = Path(named).expanduser().absolute(), named
+            self._path = Path(named).expanduser().absolute()
+            self.source = named
             if not self._path.is_file():
                 raise UsageError(
                     "the signing key was not found",
@@ -131,9 +132,11 @@ class SigningKey:
                     next="create a key with ssh-keygen -t ed25519 -f KEY, or choose a different key with --signing-key KEY",
                 )
         elif literal := _PUBLIC_KEY.match(from_git.removeprefix("key::")):
-            self._public, self.source = literal[0], "git's user.signingkey, through the SSH agent"
+            self._public = literal[0]
+            self.source = "git's user.signingkey, through the SSH agent"
         elif from_git:
-            self._path, self.source = Path(from_git).expanduser().absolute(), f"git's user.signingkey {from_git}"
+            self._path = Path(from_git).expanduser().absolute()
+            self.source = f"git's user.signingkey {from_git}"
         else:
             self.source = f"the key of cluster {cluster.name}"
             watch_cluster_folder(self.own_key.parent)
@@ -152,7 +155,8 @@ class SigningKey:
         """Load the cluster's own key into memory, so that a run that deletes the cluster can still be signed."""
         try:
             public = self.own_key.with_suffix(".pub").read_text("utf-8").strip()
-            self._private, self._public = self.own_key.read_bytes(), public
+            self._private = self.own_key.read_bytes()
+            self._public = public
         except OSError:
             return False
         return True

@@ -142,7 +142,8 @@ def remember_signer(folder: Path, root: Path, cluster: str | None = None) -> Non
     Raises:
         UsageError: The run is unsigned or lacks its signer's key, or its cluster is unknown.
     """
-    policy, signer = policy_for(folder, root, cluster=cluster), folder / manifest.SIGNER_FILE
+    policy = policy_for(folder, root, cluster=cluster)
+    signer = folder / manifest.SIGNER_FILE
     if not (folder / manifest.SIGNATURE).is_file() or not signer.is_file():
         raise UsageError(
             "there is no key to remember",

@@ -11,7 +11,11 @@ from swarmbook.base.markup import tag
 from swarmbook.base.text import truncate
 from swarmbook.render.drawing import picture, text_at
 
-_LEFT_MARGIN, _PLOT_WIDTH, _PLOT_HEIGHT, _TOP_MARGIN, _PAGE_WIDTH = 64, 600, 120, 44, 800
+_LEFT_MARGIN = 64
+_PLOT_WIDTH = 600
+_PLOT_HEIGHT = 120
+_TOP_MARGIN = 44
+_PAGE_WIDTH = 800
 _DAY_S = 86400
 #: Curves are distinguished by dash pattern instead of colour.
 _DASHES = (None, "7 3", "2 3", "9 3 2 3", "4 6", "12 4", "1 5")
@@ -38,7 +42,8 @@ def draw_curves(
     known: list[tuple[float, float]] = []
     for curve in drawn:
         known += [(at, value) for at, value in curve.points if math.isfinite(value)]
-    first, last = min((at for at, _ in known), default=0.0), max((at for at, _ in known), default=0.0)
+    first = min((at for at, _ in known), default=0.0)
+    last = max((at for at, _ in known), default=0.0)
     top = max((value for _, value in known), default=0.0) or 1.0
     # With only one sample, draw a time axis of one minute that ends at the sample.
     if first == last:

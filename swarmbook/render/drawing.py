@@ -64,7 +64,8 @@ def as_image(svg: str) -> Markup:
     Mask any secrets in the SVG first, because they cannot be masked once the image is encoded.
     """
     text = re.search(r'aria-label="([^"]*)"', svg)
-    summary, data = text[1] if text else "", base64.b64encode(svg.encode()).decode()
+    summary = text[1] if text else ""
+    data = base64.b64encode(svg.encode()).decode()
     return tag("img", alt=Markup(summary), decoding="sync", src=f"data:image/svg+xml;base64,{data}")
 
 
@@ -99,7 +100,9 @@ class Card:
         return any(part.status == "bad" for part in self.parts)
 
 
-_CARD_WIDTH, _GAP, _CARDS_PER_ROW = 204, 16, 4
+_CARD_WIDTH = 204
+_GAP = 16
+_CARDS_PER_ROW = 4
 
 
 def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
@@ -109,7 +112,8 @@ def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
     card_height = 40 + 22 * max((len(card.parts) for card in cards), default=0)
     elements = [text_at("ink name", _GAP, 26, title)]
     for at, card in enumerate(cards):
-        x, y = _GAP + (at % _CARDS_PER_ROW) * (_CARD_WIDTH + _GAP), 42 + (at // _CARDS_PER_ROW) * (card_height + _GAP)
+        x = _GAP + (at % _CARDS_PER_ROW) * (_CARD_WIDTH + _GAP)
+        y = 42 + (at // _CARDS_PER_ROW) * (card_height + _GAP)
         sign = " ✘" if card.is_broken else ""
         edge = "card edge-bad" if card.is_broken else "card"
         elements.append(tag("rect", class_=edge, x=x, y=y, width=_CARD_WIDTH, height=card_height, rx=6))
@@ -133,7 +137,9 @@ def _describe_card(card: Card) -> str:
     return f"{card.name}: {parts}"
 
 
-_LABEL_WIDTH, _LANE_WIDTH, _PAGE_WIDTH = 110, 640, 800
+_LABEL_WIDTH = 110
+_LANE_WIDTH = 640
+_PAGE_WIDTH = 800
 
 
 def _axis(seconds: float, height: int) -> list[Markup]:
@@ -169,7 +175,8 @@ def draw_member_states(samples: Sequence[tuple[float, str, str]], title: str = "
         spans = _spans([(at, state) for at, name, state in samples if name == member], seconds)
         summary.append(f"{member}: " + ", ".join(f"{state} from {begin:.1f} s" for begin, _, state in spans))
         for begin, end, state in spans:
-            x, width = _LABEL_WIDTH + _LANE_WIDTH * begin / seconds, max(_LANE_WIDTH * (end - begin) / seconds, 2)
+            x = _LABEL_WIDTH + _LANE_WIDTH * begin / seconds
+            width = max(_LANE_WIDTH * (end - begin) / seconds, 2)
             elements.append(
                 tag(
                     "rect",
@@ -227,7 +234,8 @@ def subtract_spans(
     spans: Iterable[tuple[float, float]], others: Iterable[tuple[float, float]]
 ) -> list[tuple[float, float]]:
     """Return the parts of ``spans`` that do not overlap ``others``."""
-    taken, left = merge_spans(others, 0.0), []
+    taken = merge_spans(others, 0.0)
+    left = []
     for begin, end in merge_spans(spans, 0.0):
         for other, until in taken:
             if other < end and until > begin:
@@ -265,7 +273,8 @@ def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") 
     for lane, host in enumerate(hosts):
         y = 44 + 24 * lane
         spans = [(begin, end) for name, begin, end in work if name == host]
-        bars, worked = merge_spans(spans, seconds / _LANE_WIDTH), total_duration(spans)
+        bars = merge_spans(spans, seconds / _LANE_WIDTH)
+        worked = total_duration(spans)
         elements.append(text_at("ink", 16, y + 13, truncate(host, 13)))
         elements.append(text_at("faint", _PAGE_WIDTH - 8, y + 13, f"{worked:.1f} s", "end"))
         elements += [

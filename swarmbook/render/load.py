@@ -9,13 +9,18 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import truncate
 from swarmbook.render.drawing import picture, text_at
 
-_WIDTH, _PLOT_LEFT, _PLOT_WIDTH = 800, 72, 708
+_WIDTH = 800
+_PLOT_LEFT = 72
+_PLOT_WIDTH = 708
 _PLOT_RIGHT = _PLOT_LEFT + _PLOT_WIDTH
-_RATE_TOP, _RATE_HEIGHT = 76, 116
-_LATENCY_TOP, _LATENCY_HEIGHT = 224, 88
+_RATE_TOP = 76
+_RATE_HEIGHT = 116
+_LATENCY_TOP = 224
+_LATENCY_HEIGHT = 88
 _HEIGHT = _LATENCY_TOP + _LATENCY_HEIGHT + 32
 #: The latency axis is logarithmic, from 1 ms to 10 s.
-_MIN_LATENCY_S, _DECADES = 0.001, 4
+_MIN_LATENCY_S = 0.001
+_DECADES = 4
 _MAX_GAP_LABELS = 3
 #: The approximate width of a character, in pixels.
 _CHAR_WIDTH = 6.8
@@ -65,7 +70,8 @@ def draw_load(
                 tag("rect", class_="void", x=f"{x_of(gap_start):.1f}", y=top, width=f"{width:.1f}", height=high)
             )
     for column, per_second, median, slowest in columns:
-        x, width = x_of(column), max(x_of(column + wide) - x_of(column) - 0.5, 0.5)
+        x = x_of(column)
+        width = max(x_of(column + wide) - x_of(column) - 0.5, 0.5)
         tall = _RATE_HEIGHT * per_second / max_rate
         elements.append(
             tag(
@@ -149,7 +155,8 @@ def _gap_labels(places: Sequence[tuple[float, str, float]]) -> list[Markup]:
 
 def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
     """Draw a vertical line where each writer took over, and label the line if there is room before the next one."""
-    elements, room = [], float(_PLOT_RIGHT)
+    elements = []
+    room = float(_PLOT_RIGHT)
     for x, name in reversed(places):
         elements.append(
             tag("path", class_="mark", d=f"M{x:.1f} {_RATE_TOP - 5} V{_LATENCY_TOP + _LATENCY_HEIGHT}", fill="none")

@@ -110,12 +110,14 @@ def cron_line(schedule: Schedule) -> str:
     """Return a crontab line. The start minute is derived from the cluster's name, to spread the load."""
     minutes = INTERVAL_MINUTES[schedule.every]
     seed = int(hashlib.sha256(schedule.cluster.encode()).hexdigest(), 16)
-    minute, hour = seed % min(minutes, 60), (seed // 60) % max(minutes // 60, 1)
+    minute = seed % min(minutes, 60)
+    hour = (seed // 60) % max(minutes // 60, 1)
     if minutes <= 60:
         when = f"{minute}-59/{minutes} * * * *" if minutes < 60 else f"{minute} * * * *"
     else:
         when = f"{minute} {hour}-23/{minutes // 60} * * *" if minutes < 1440 else f"{minute} {hour} * * *"
-    home, command = shlex.quote(str(schedule.home)), shlex.join(schedule.command)
+    home = shlex.quote(str(schedule.home))
+    command = shlex.join(schedule.command)
     load = f"set -a && . {shlex.quote(str(schedule.env_file))} && " if schedule.env_file else ""
     path = f"PATH={shlex.quote(schedule.path)} " if schedule.path else ""
     # cron treats an unescaped % as the start of the command's input, even between quotes (crontab(5)).

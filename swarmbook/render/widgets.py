@@ -61,5 +61,7 @@ def confirm_box(word: str, things: Sequence[str], on_confirm: Callable[[], None]
     field.observe(on_input, "value")
     button.on_click(on_click)
     box = w.VBox([w.HTML(tag("b", f"{heading}:") + tag("ul", rows)), w.HBox([field, button]), status])
-    box.word, box.button, box.status = field, button, status
+    box.word = field
+    box.button = button
+    box.status = status
     return box

@@ -89,7 +89,8 @@ class Console:
             )
 
     def step_finished(self, step: StepRecord) -> None:
-        seconds, mark = f"{step.seconds:.1f} s".rjust(8), self._status_mark(step.status, [step])
+        seconds = f"{step.seconds:.1f} s".rjust(8)
+        mark = self._status_mark(step.status, [step])
         title = truncate(step.heading, _TITLE_WIDTH, self.ellipsis)
         acted = step.hosts or step.changes or step.checks or step.unknown_effects
         columns = [
@@ -175,7 +176,9 @@ class Console:
             self.stream.flush()
         except OSError:
             # The reader closed the pipe (| head), or the log's disk is full. The run continues and is still recorded.
-            self._bar, self.quiet, self.tty = None, True, False
+            self._bar = None
+            self.quiet = True
+            self.tty = False
             with contextlib.suppress(OSError, ValueError):
                 # Redirect the stream to /dev/null. Otherwise flushing its buffer at exit would fail again, and change
                 # the exit code.

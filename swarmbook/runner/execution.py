@@ -90,7 +90,8 @@ class _MaskingClient(NotebookClient):
     execution: Execution
 
     def process_message(self, msg: Any, cell: Any, cell_index: int) -> Any:
-        kind, content = msg["msg_type"], msg.get("content", {})
+        kind = msg["msg_type"]
+        content = msg.get("content", {})
         if kind == "execute_input":
             self.execution.cell_begun.set()
         elif kind == "stream":
@@ -136,8 +137,13 @@ class Execution:
         cell_timeout: float | None,
         grace: float,
     ) -> None:
-        self.nb, self.path, self.pool, self.stop, self.listener = nb, path, pool, stop, listener
-        self.cell_timeout, self.grace = cell_timeout, grace
+        self.nb = nb
+        self.path = path
+        self.pool = pool
+        self.stop = stop
+        self.listener = listener
+        self.cell_timeout = cell_timeout
+        self.grace = grace
         self.output_files: dict[str, Any] = {}
         self.log_output = False
         self.allow_exit = self.exited = False
@@ -160,7 +166,8 @@ class Execution:
             log.exception("a listener failed in %s", what)
 
     def save(self) -> None:
-        self.last_saved, self.unsaved = time.monotonic(), False
+        self.last_saved = time.monotonic()
+        self.unsaved = False
         if self.path is not None:
             save_notebook(self.nb, self.path, compact=self.nb.metadata.papermill["status"] == RUNNING)
 
@@ -188,7 +195,8 @@ class Execution:
         for cell in self.nb.cells:
             cell.metadata.papermill = nbformat.from_dict({**blank, "status": PENDING})
             if cell.cell_type == "code":
-                cell.outputs, cell.execution_count = [], None
+                cell.outputs = []
+                cell.execution_count = None
 
     def set_status(self, node: Any, status: str, since: float) -> None:
         node.metadata.papermill.update(
@@ -247,7 +255,8 @@ class Execution:
             self.nb, km=self.kernel.km, log=log, force_raise_errors=True, raise_on_iopub_timeout=True, iopub_timeout=30
         )
         poll_periodically(self.kernel.kc.shell_channel)
-        self.client.kc, self.client.execution = self.kernel.kc, self
+        self.client.kc = self.kernel.kc
+        self.client.execution = self
         return True
 
     async def wait_unless_stopped(self, task: asyncio.Future[Any], timeout: float | None) -> bool:

@@ -35,7 +35,8 @@ class ForkServer:
     """
 
     def __init__(self, env: Mapping[str, str], *, preload: bool = True) -> None:
-        self._env, self._preload = dict(env), preload
+        self._env = dict(env)
+        self._preload = preload
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 - the server's stderr; closed by close()
         self._process: subprocess.Popen[bytes] | None = None
         self._request_count = 0
@@ -113,7 +114,8 @@ class ForkServer:
         self._log.close()
 
     def _stop_process(self) -> None:
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is None:
             return
         assert process.stdin is not None and process.stdout is not None
@@ -136,7 +138,8 @@ class ForkedProcess:
     stdin = stdout = stderr = None
 
     def __init__(self, server: ForkServer, order: int) -> None:
-        self._server, self._order = server, order
+        self._server = server
+        self._order = order
         self.pid = 0
         self.returncode: int | None = None
 
@@ -212,5 +215,6 @@ def has_prestarted_server() -> bool:
 def fork_server(env: Mapping[str, str]) -> ForkServer:
     """Return the server that was started early, or a new server with the environment ``env``."""
     global _prestarted_server
-    server, _prestarted_server = _prestarted_server, None
+    server = _prestarted_server
+    _prestarted_server = None
     return server or ForkServer(env)

@@ -41,7 +41,8 @@ class _RecordingStream:
     """Wraps an output stream, and copies everything that is written into a cell's outputs."""
 
     def __init__(self, stream: Any, cell: Any) -> None:
-        self.stream, self._cell = stream, cell
+        self.stream = stream
+        self._cell = cell
         self._name = str(getattr(stream, "name", "stdout"))
 
     def write(self, text: str) -> Any:
@@ -65,8 +66,10 @@ class InteractiveRecord:
     """
 
     def __init__(self, chapter: NotebookJob, cluster: Cluster, transcript: Transcript, *, interactive: bool) -> None:
-        self.cluster, self.transcript = cluster, transcript
-        self._chapter, self._interactive = chapter, interactive
+        self.cluster = cluster
+        self.transcript = transcript
+        self._chapter = chapter
+        self._interactive = interactive
         nb = read_notebook(chapter.path)
         #: The title and code of each step that has not run yet.
         self._remaining_steps = [
@@ -121,7 +124,8 @@ class InteractiveRecord:
         if self._chapter.own is not None:
             mark_caveats([self._cell], self._chapter.own)
         self._nb.cells += [v4.new_markdown_cell(f"## {step_title(self._title)}"), self._cell]
-        sys.stdout, sys.stderr = _RecordingStream(sys.stdout, self._cell), _RecordingStream(sys.stderr, self._cell)
+        sys.stdout = _RecordingStream(sys.stdout, self._cell)
+        sys.stderr = _RecordingStream(sys.stderr, self._cell)
 
     def _on_display(self, message: Any) -> Any:
         """Record a cell's display output, and pass it on unchanged."""
@@ -132,7 +136,8 @@ class InteractiveRecord:
         return message
 
     def _after_cell(self, result: Any) -> None:
-        cell, self._cell = self._cell, None
+        cell = self._cell
+        self._cell = None
         for name in ("stdout", "stderr"):
             if isinstance(stream := getattr(sys, name), _RecordingStream):
                 setattr(sys, name, stream.stream)
@@ -209,7 +214,8 @@ class InteractiveRecord:
             return
         last = {step.title: step.status for step in self._record.steps}
         status = next((word for word in last.values() if word != states.COMPLETED), states.COMPLETED)
-        number, name = self._record.number, self._record.name
+        number = self._record.number
+        name = self._record.name
         skipped = [StepRecord(number, name, title, states.NOT_RUN) for title, _ in self._remaining_steps]
         self._record = replace(
             self._record,

@@ -109,7 +109,8 @@ class Kernel:
             self.km._kernel_spec = _default_kernel_spec()
             if forks is not None:
                 self.km.provisioner = ForkProvisioner(kernel_id="", kernel_spec=self.km.kernel_spec, parent=self.km)
-                self.km.provisioner.server, self.km.provisioner.log_path = forks, self.log_path
+                self.km.provisioner.server = forks
+                self.km.provisioner.log_path = self.log_path
         self.kc: Any = None
         self.language_info: dict[str, Any] = {}
         self._pgid: int | None = None
@@ -297,7 +298,8 @@ class KernelPool:
 
     async def take(self, kernel_name: str, start_timeout: float = 60.0) -> Kernel:
         """Return a ready, unused kernel: the kernel that :meth:`warm` started, or a new one."""
-        prestarted, self._next = self._next, None
+        prestarted = self._next
+        self._next = None
         self._left -= 1
         if prestarted is not None:
             try:

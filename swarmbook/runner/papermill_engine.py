@@ -116,7 +116,8 @@ class SwarmbookEngine:
                 signals = stop or stack.enter_context(StopSignals())
                 kernels = pool or stack.enter_context(KernelPool(env=env, cwd=kernel_cwd))
                 run = Execution(nb, target, kernels, signals, listener, timeout or execution_timeout, grace)
-                run.output_files, run.log_output = {"stdout": stdout_file, "stderr": stderr_file}, log_output
+                run.output_files = {"stdout": stdout_file, "stderr": stderr_file}
+                run.log_output = log_output
                 run.allow_exit = allow_exit
                 return kernels.run(run.execute(kernel_name, start_timeout))
 

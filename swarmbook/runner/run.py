@@ -68,7 +68,10 @@ class _StepListener:
     """Listens to one notebook's execution, and reports its steps to the ledger and the console."""
 
     def __init__(self, chapter: NotebookJob, console: Console, evidence: RunRecorder, folder: RunFolder) -> None:
-        self.chapter, self.console, self.evidence, self.folder = chapter, console, evidence, folder
+        self.chapter = chapter
+        self.console = console
+        self.evidence = evidence
+        self.folder = folder
         self.title = ""
         self.titles: list[str | None] = []
         self.code: dict[str, str] = {}
@@ -157,7 +160,8 @@ def run_notebooks(
     evidence = evidence if evidence is not None else RunRecorder(folder)
     began = time.monotonic()
     records = [NotebookRecord(c.number, c.name, states.PENDING, notebook=c.notebook) for c in chapters]
-    status, exit_code = states.COMPLETED, 0
+    status = states.COMPLETED
+    exit_code = 0
     register()
 
     def result(current_status: str) -> RunResult:
@@ -175,7 +179,8 @@ def run_notebooks(
             )
             for index, chapter in enumerate(chapters):
                 if stop.requested:
-                    status, exit_code = states.INTERRUPTED, Interrupted.exit_code
+                    status = states.INTERRUPTED
+                    exit_code = Interrupted.exit_code
                     evidence.run_interrupted(stop.name)
                     break
                 records[index] = replace(records[index], status=states.RUNNING)
@@ -183,7 +188,8 @@ def run_notebooks(
                 evidence.notebook_began(chapter)
                 records[index], code = _execute(chapter, folder, console, pool, stop, cell_timeout_s, evidence)
                 if status == states.COMPLETED or records[index].status == states.INTERRUPTED:
-                    status, exit_code = records[index].status, code
+                    status = records[index].status
+                    exit_code = code
                 if on_failure is not None and not stop.requested:
                     records[index] = collect_failure_logs(
                         records[index], code, folder, on_failure, lambda: stop.requested, console
@@ -256,7 +262,8 @@ def write_summary(result: RunResult, console: Console) -> None:
 
 def _injected_parameters(chapter: NotebookJob, cluster: str) -> dict[str, Any]:
     """Return the variables that papermill sets after the notebook's parameters cell."""
-    stored, own = chapter.parameters, chapter.own
+    stored = chapter.parameters
+    own = chapter.own
     if own is None:
         # Inject the parameters that the notebook declares, plus those of its phase. A notebook from an earlier release
         # does not declare the parameters that its phase has gained since.
@@ -286,7 +293,8 @@ def _execute(
     target = folder / chapter.notebook
     began = time.monotonic()
     error: dict[str, str] | None = None
-    status, exit_code = states.COMPLETED, 0
+    status = states.COMPLETED
+    exit_code = 0
     since = time.time()
     try:
         parameters = _injected_parameters(chapter, evidence.cluster.name if evidence.cluster else "")
@@ -323,15 +331,18 @@ def _execute(
         # An error without a code may be caused by a local file that shadows a standard library module.
         if not steps.code and (shadowing := shadowing_files()):
             error["evalue"] += f"; these files shadow standard library modules: {', '.join(shadowing)}"
-        status, exit_code = states.FAILED, exit_code_for(error["ename"])
+        status = states.FAILED
+        exit_code = exit_code_for(error["ename"])
     except Interrupted as failure:
         error = {"ename": "Interrupted", "evalue": mask(str(failure)), "code": failure.code.value}
-        status, exit_code = states.INTERRUPTED, failure.exit_code
+        status = states.INTERRUPTED
+        exit_code = failure.exit_code
     except Exception as failure:
         log.debug("chapter %s", chapter.notebook, exc_info=True)
         translated = to_swarmbook_error(failure)
         error = {"ename": type(translated).__name__, "evalue": mask(str(translated)), "code": translated.code.value}
-        status, exit_code = states.FAILED, translated.exit_code
+        status = states.FAILED
+        exit_code = translated.exit_code
     record = NotebookRecord(chapter.number, chapter.name, status, notebook=chapter.notebook, error=error)
     record = _complete_from_notebook(record, target, since)
     record = replace(record, seconds=round(time.monotonic() - began, 3))

@@ -64,7 +64,9 @@ class _CloseGuard:
     """Wraps the transport of one channel, and sends nothing after that channel's close message."""
 
     def __init__(self, transport: Any) -> None:
-        self._transport, self._lock, self._closed = transport, threading.Lock(), False
+        self._transport = transport
+        self._lock = threading.Lock()
+        self._closed = False
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._transport, name)
@@ -90,7 +92,9 @@ class _OutputReader:
     """Reads both streams of a channel, with a shared size limit and a deadline on the monotonic clock."""
 
     def __init__(self, channel: Any, deadline: float, max_bytes: int) -> None:
-        self._channel, self._deadline, self._max_bytes = channel, deadline, max_bytes
+        self._channel = channel
+        self._deadline = deadline
+        self._max_bytes = max_bytes
         self._lock = threading.Lock()
         self._size = 0
         self._failures: list[Exception] = []
@@ -163,7 +167,9 @@ def execute(
         except OSError:  # the command exited without reading its input; its output explains why
             pass
         channel.settimeout(timeout_s)
-        streams, out, err = _OutputReader(channel, deadline, max_bytes), bytearray(), bytearray()
+        streams = _OutputReader(channel, deadline, max_bytes)
+        out = bytearray()
+        err = bytearray()
         reader = threading.Thread(target=streams.drain, args=(channel.recv_stderr, err), daemon=True)
         reader.start()
         streams.drain(channel.recv, sink or out)

@@ -14,7 +14,8 @@ from swarmbook.ssh.channel import Sink
 from swarmbook.ssh.commands import sh
 
 #: The commands with which a node compresses and decompresses. Level 1 is fast enough not to slow the transfer down.
-COMPRESS, DECOMPRESS = sh("zstd -1 --quiet --stdout"), sh("zstd --decompress --quiet --stdout")
+COMPRESS = sh("zstd -1 --quiet --stdout")
+DECOMPRESS = sh("zstd --decompress --quiet --stdout")
 #: The maximum size of a decompressed chunk. It bounds memory use, whatever the compression ratio of a node's output.
 _CHUNK_BYTES = 1 << 20
 

@@ -41,7 +41,8 @@ _SUPPORTED_KEYWORDS = frozenset(
 _PROXY_KEYWORDS = ("proxyjump", "proxycommand")
 _MAX_INCLUDE_DEPTH = 16  # OpenSSH's own limit for nested includes
 #: Limits on a configuration and all files that it includes: the total bytes, and the number of files.
-_MAX_BYTES, _MAX_FILES = 1 << 20, 1000
+_MAX_BYTES = 1 << 20
+_MAX_FILES = 1000
 _QUOTED = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*["]"""
 _WORD = re.compile(rf"""#.*|(?P<word>(?:{_QUOTED}|\\['"\\ ]|[^\s'"])+)|(?P<open>['"])""")
 _ESCAPED = re.compile(rf"""\\(['"\\ ])|{_QUOTED}""")
@@ -122,7 +123,8 @@ def _read_config_file(file: Path, entry: HostConfig, *, active: bool, never: boo
     for number, line in enumerate(_read_lines(file, entry, by), 1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
-        match, where = _LINE.fullmatch(line), f"{file}, line {number}"
+        match = _LINE.fullmatch(line)
+        where = f"{file}, line {number}"
         if match is None:
             raise config_error(
                 "the line is not an SSH option", where, next="write it as KEYWORD VALUE, or start it with #"
@@ -135,7 +137,8 @@ def _read_config_file(file: Path, entry: HostConfig, *, active: bool, never: boo
             for name in arguments:
                 if not re.search(r"[*?!]", name):
                     entry.host_lines.setdefault(name, 0 if depth else number)
-            active, unknown = _host_line_matches(entry, arguments, where) and not never, ""
+            active = _host_line_matches(entry, arguments, where) and not never
+            unknown = ""
         elif key == "match":
             matched, unknown = _evaluate_match(entry, arguments, where)
             active = matched and not never
@@ -217,10 +220,12 @@ def _evaluate_match(entry: HostConfig, arguments: list[str], where: str) -> tupl
         "user": entry.user or (user.value if user else getpass.getuser()),
         "localuser": getpass.getuser(),
     }
-    unknown, rest = "", list(arguments)
+    unknown = ""
+    rest = list(arguments)
     while rest:
         word = rest.pop(0)
-        negated, criterion = word.startswith("!"), word.lstrip("!").lower()
+        negated = word.startswith("!")
+        criterion = word.lstrip("!").lower()
         if criterion == "all":
             holds = True
         elif criterion in _MATCH_CRITERIA and rest:
@@ -309,7 +314,8 @@ def expand_tokens(setting: Setting, name: str, host: str, port: int, user: str, 
     }
 
     def expand(match: re.Match[str]) -> str:
-        token, variable = match["token"], match["variable"]
+        token = match["token"]
+        variable = match["variable"]
         if variable is not None and not only and variable in os.environ:
             return os.environ[variable]
         if token is None or token not in known or (only and token not in only):

@@ -88,7 +88,8 @@ class Frame:
 
         If the command did not run, the login shell's output is returned instead.
         """
-        root, logged_in = f"{self.mark}-root\n", f"{self.mark}-in\n"
+        root = f"{self.mark}-root\n"
+        logged_in = f"{self.mark}-in\n"
         if root in output.stdout:
             out = output.stdout.partition(root)[2]
             before_end, end, _ = out.rpartition(f"{self.mark}-end\n")
@@ -110,7 +111,9 @@ class FrameFilter:
     _MAX_LOGIN_BYTES = 64 << 10
 
     def __init__(self, frame: Frame, sink: Sink) -> None:
-        self._start_marker, self._end_marker, self._sink = frame.start_marker, frame.end_marker, sink
+        self._start_marker = frame.start_marker
+        self._end_marker = frame.end_marker
+        self._sink = sink
         self._head = bytearray()
         self._tail = deque[bytes]()
         self._tail_bytes = 0

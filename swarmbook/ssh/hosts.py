@@ -162,7 +162,8 @@ class Host:
         import fabric
         import paramiko
 
-        user, connect_s = keys.user, scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
+        user = keys.user
+        connect_s = scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
         connection = fabric.Connection(
             endpoint.host,
             user=user,
@@ -393,10 +394,12 @@ class Host:
         """
         self._refuse_changes()
         if isinstance(content, Path):
-            size, chunks = content.stat().st_size, read_chunks(content)
+            size = content.stat().st_size
+            chunks = read_chunks(content)
         else:
             data = content.encode() if isinstance(content, str) else content
-            size, chunks = len(data), iter([data])
+            size = len(data)
+            chunks = iter([data])
         # Use the command's standard input, because the server may not offer SFTP.
         self._run(
             receive_command({path: (size, mode)}),

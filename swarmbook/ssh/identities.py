@@ -116,7 +116,9 @@ class KeySequence:
     """SSH keys that are tried in turn within one connection, because a server may penalize failed connections."""
 
     def __init__(self, user: str, identities: Sequence[Identity], cluster_key_file: Path) -> None:
-        self.user, self._identities, self.cluster_key_file = user, identities, cluster_key_file
+        self.user = user
+        self._identities = identities
+        self.cluster_key_file = cluster_key_file
         self.accepted: Identity | None = None
         self.tried_count = 0
 

@@ -176,7 +176,8 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
                 "the jump host", by.get_username(), Endpoint(*by.getpeername()[:2]), str(error)
             ) from None
         raise _no_host_key_error(endpoint, timeout_s, error) from None
-    transport, throttled = None, False
+    transport = None
+    throttled = False
     try:
         throttled = by is None and _closes_at_once(connection, timeout_s)
         transport = paramiko.Transport(connection)

@@ -38,7 +38,8 @@ def key_refused_error(
     name: str, user: str, endpoint: Endpoint, keys: KeySequence, banner: str, allowed: str
 ) -> SwarmbookError:
     """Build the error for a login that sshd rejected. ``allowed`` lists the server's login methods, if known."""
-    where, message = f"{name} ({user}@{endpoint})", _excerpt(banner)
+    where = f"{name} ({user}@{endpoint})"
+    message = _excerpt(banner)
     if is_booting(banner):
         return HostUnreachable(
             f"{name} is still booting and accepts only root logins",
@@ -125,10 +126,8 @@ def cannot_run_commands_error(name: str, user: str, endpoint: Endpoint, output: 
     message = _excerpt(output.stdout, output.stderr)
     reproduce = f"to reproduce the problem: swarmbook ssh {name}"
     if match := _LOG_IN_AS_OTHER_USER.search(message):
-        what, next = (
-            f"{name} requires a login as a user other than {user}",
-            f"set hosts: [{name}={match['user']}@{endpoint}] in the parameters",
-        )
+        what = f"{name} requires a login as a user other than {user}"
+        next = f"set hosts: [{name}={match['user']}@{endpoint}] in the parameters"
     elif _EXPIRED_PASSWORD.search(message):
         what = f"the password of {user} on {name} has expired and must be changed before commands can run"
         next = (

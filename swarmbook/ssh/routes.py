@@ -90,7 +90,9 @@ class RouteSettings:
         """
         match = _LOGIN.fullmatch(login)
         assert match is not None, login  # the schema or the caller has already validated the login
-        user, host, port = match["user"] or "", match["six"] or match["host"], match["port"]
+        user = match["user"] or ""
+        host = match["six"] or match["host"]
+        port = match["port"]
         if depth == 0 and jump is None and self.jump:
             jump = self.jump
         if not self.config:
@@ -279,7 +281,8 @@ def keys_to_try(route: Route, name: str) -> list[Identity]:
     try:
         agent_keys = [each.public for each in list_agent_keys(route.agent)] if route.agent else []
     except WorldError as error:
-        agent_keys, problem = [], error
+        agent_keys = []
+        problem = error
     for setting in route.files:
         path = Path(setting.value)
         try:

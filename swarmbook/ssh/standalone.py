@@ -64,7 +64,8 @@ class StandaloneHost(Host):
     def _open(self) -> Any:
         self._identities = keys_to_try(self._route, self.name)
         with contextlib.ExitStack() as stack:
-            jump, transport = self.node.jump, None
+            jump = self.node.jump
+            transport = None
             if self._route.jump is not None and jump is None:
                 name = f"{self.name}'s jump host"
                 via = StandaloneHost(name, self._route.jump, self._cluster, self._transcript, timeout_s=self.timeout_s)
