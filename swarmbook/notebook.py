@@ -97,7 +97,9 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
             params = params_from_namespace(phase, namespace, saved)
             changed = changed_in(phase, namespace)
         else:
-            params, changed = _user_notebook_params(own, namespace, saved, injected if headless else None, interactive)
+            params, changed = _user_notebook_params(
+                own, namespace=namespace, saved=saved, injected=injected if headless else None, interactive=interactive
+            )
         use_file(os.path.relpath(file, home()) if file and saved and saved.cluster == params.cluster else "")
         use_provider((saved or params).provider)
         path = own.path if own else path or home() / "notebooks" / PHASES[phase].file

@@ -67,7 +67,7 @@ def approve(plan: Plan, *, yes: bool, digest: str | None, err: bool = False) -> 
             Approval(
                 word,
                 f"{user()}@{socket.gethostname()}",
-                _obtain_approval(plan, word, typed(word, changes), yes, digest),
+                _obtain_approval(plan, word=word, confirmation=typed(word, changes), yes=yes, digest=digest),
                 tuple(items),
             )
         )

@@ -181,7 +181,7 @@ def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> 
 
     parent = read_run_to_resume(folder)
     stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster)
-    _require_same_parameters(params, stored, named, "the run to resume", folder)
+    _require_same_parameters(params, stored=stored, named=named, source="the run to resume", where=folder)
     trusted = require_trusted_run(folder, home(), parent.chapters, params.cluster if params else None)
     parent = read_run_to_resume(folder, trusted)
     return params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster), parent
@@ -197,7 +197,7 @@ def plan_to_apply(
 
     loaded, file = (plan, Path("the plan")) if isinstance(plan, Plan) else (read_plan(plan), plan)
     stored = params_from_record(loaded.parameters, f"the plan {file}", loaded.notebooks, loaded.cluster)
-    _require_same_parameters(params, stored, named, "the plan", file)
+    _require_same_parameters(params, stored=stored, named=named, source="the plan", where=file)
     if not isinstance(plan, Plan):
         require_trusted_plan(file, loaded, home(), given=params is not None, digest=bool(digest))
     if loaded.swarmbook != __version__:

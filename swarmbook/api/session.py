@@ -104,7 +104,7 @@ class Session:
                 return Run(None)
             add_confirmations(jobs, plan, last_number=self.numbers[-1])
 
-        result = self._execute(cluster, list(jobs.values()), plan, approvals, signatures)
+        result = self._execute(cluster, jobs=list(jobs.values()), plan=plan, approvals=approvals, signatures=signatures)
 
         if not self.on_change or outcome_changed(result.folder):
             self._show_result(cluster, result)
@@ -194,7 +194,15 @@ class Session:
             }
             note = "" if self._standalone else cluster_note(self.params)
             self._announce(console, folder, note, plan)
-            recorder = RunRecorder(folder, cluster, signing, self.parent, note, self.reason or "", signatures)
+            recorder = RunRecorder(
+                folder=folder,
+                cluster=cluster,
+                signing=signing,
+                parent=self.parent,
+                note=note,
+                reason=self.reason or "",
+                signatures=signatures,
+            )
             result = run_notebooks(
                 jobs,
                 folder,

@@ -40,69 +40,81 @@ class LibraryGroup:
 
 
 def _library_group(packages: str, error: type[SwarmbookError], code: Code, what: str, next: str) -> LibraryGroup:
-    return LibraryGroup(frozenset(packages.split()), error, code, what, next)
+    return LibraryGroup(packages=frozenset(packages.split()), error=error, code=code, what=what, next=next)
 
 
 #: An exception is matched by the package of its class, or else by the package of the code that raised it.
 LIBRARY_GROUPS = (
     _library_group(
-        "docker", EngineUnavailable, Code.ENGINE_UNAVAILABLE, "a request to a Docker Engine failed", "docker info"
+        "docker",
+        error=EngineUnavailable,
+        code=Code.ENGINE_UNAVAILABLE,
+        what="a request to a Docker Engine failed",
+        next="docker info",
     ),
     _library_group(
         "paramiko fabric invoke nacl bcrypt",
-        HostUnreachable,
-        Code.CONNECTION_BROKE,
-        "an SSH connection failed",
-        "swarmbook status PARAMS",
+        error=HostUnreachable,
+        code=Code.CONNECTION_BROKE,
+        what="an SSH connection failed",
+        next="swarmbook status PARAMS",
     ),
     _library_group(
-        "pymysql", WorldError, Code.DATABASE_FAILED, "a request to a database member failed", "swarmbook status PARAMS"
+        "pymysql",
+        error=WorldError,
+        code=Code.DATABASE_FAILED,
+        what="a request to a database member failed",
+        next="swarmbook status PARAMS",
     ),
     _library_group(
-        "SoftLayer xmlrpc", ProviderError, Code.PROVIDER_FAILED, "the SoftLayer client failed", "slcli account summary"
+        "SoftLayer xmlrpc",
+        error=ProviderError,
+        code=Code.PROVIDER_FAILED,
+        what="the SoftLayer client failed",
+        next="slcli account summary",
     ),
     _library_group(
         "libcloud",
-        ProviderError,
-        Code.PROVIDER_FAILED,
-        "the EC2 client (libcloud) failed",
-        "aws sts get-caller-identity",
+        error=ProviderError,
+        code=Code.PROVIDER_FAILED,
+        what="the EC2 client (libcloud) failed",
+        next="aws sts get-caller-identity",
     ),
     _library_group(
         "requests urllib3 http urllib ssl socket",
-        WorldError,
-        Code.NO_ANSWER,
-        "a service did not respond",
-        "run it again; swarmbook status PARAMS",
+        error=WorldError,
+        code=Code.NO_ANSWER,
+        what="a service did not respond",
+        next="run it again; swarmbook status PARAMS",
     ),
     _library_group(
         "yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic "
         "pydantic_core pyexpat jsonschema zstandard",
-        WorldError,
-        Code.NOT_UNDERSTOOD,
-        "a file or response has an invalid format",
-        "restore the file, or check the program that wrote it",
+        error=WorldError,
+        code=Code.NOT_UNDERSTOOD,
+        what="a file or response has an invalid format",
+        next="restore the file, or check the program that wrote it",
     ),
     _library_group(
         "nbformat nbclient papermill jupyter_client zmq",
-        WorldError,
-        Code.NOTEBOOK_FAILED,
-        "a notebook or its kernel failed",
-        "for a traceback, run: swarmbook --debug run PARAMS",
+        error=WorldError,
+        code=Code.NOTEBOOK_FAILED,
+        what="a notebook or its kernel failed",
+        next="for a traceback, run: swarmbook --debug run PARAMS",
     ),
     _library_group(
         "subprocess",
-        WorldError,
-        Code.PROGRAM_FAILED,
-        "a program on this computer failed",
-        "run the program manually and check its output",
+        error=WorldError,
+        code=Code.PROGRAM_FAILED,
+        what="a program on this computer failed",
+        next="run the program manually and check its output",
     ),
     _library_group(
         "filelock",
-        WorldError,
-        Code.FILE_FAILED,
-        "a local file cannot be locked",
-        "wait for the process that holds the lock, then run again",
+        error=WorldError,
+        code=Code.FILE_FAILED,
+        what="a local file cannot be locked",
+        next="wait for the process that holds the lock, then run again",
     ),
 )
 

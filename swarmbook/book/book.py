@@ -188,7 +188,9 @@ class Book:
                 next="add -p 'hosts=[USER@ADDRESS]'; or, to build a cluster: swarmbook run PARAMS",
                 code=Code.CLUSTER_NOT_THERE,
             )
-        settings = RouteSettings(self.cluster.root, p.ssh_config, p.ssh_key_file, p.ssh_agent, p.ssh_jump)
+        settings = RouteSettings(
+            root=self.cluster.root, config=p.ssh_config, key=p.ssh_key_file, agent=p.ssh_agent, jump=p.ssh_jump
+        )
         routes = with_openssh_defaults(settings).routes(p.hosts)
         return {name: StandaloneHost(name, routes[name], self.cluster, self.transcript, **options) for name in p.nodes}
 

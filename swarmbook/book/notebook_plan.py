@@ -77,7 +77,7 @@ def plan_notebook(notebook: UserNotebook, params: Params, earlier: PlannedBook) 
     try:
         with contextlib.redirect_stdout(io.StringIO()):
             for cell in notebook.cells:
-                if reason := _plan_cell(notebook, cell, namespace, book, pending):
+                if reason := _plan_cell(notebook, cell=cell, namespace=namespace, book=book, pending=pending):
                     book.incomplete = True
                     steps.append(PlannedStep(name, f"cell {cell.number}", unknown=reason))
                 if "parameters" in cell.tags:

@@ -42,7 +42,7 @@ class PlannedBook(Book):
             plan_step(self, step)
         self.observing = False
         self.incomplete = True
-        return StepResult((), CheckTable(()), (), 0, 0.0)
+        return StepResult(changes=(), table=CheckTable(()), commands=(), hosts=0, seconds=0.0)
 
     @property
     def nodes(self) -> list[Node]:
@@ -73,7 +73,15 @@ class PlannedBook(Book):
 def _placeholder_node(name: str, position: int) -> Node:
     """Build a placeholder for a machine that does not exist yet, with a documentation address (RFC 5737)."""
     address = f"192.0.2.{position}"
-    return Node(name, "", address, address, Endpoint(address, 22), "", disk="the second disk")
+    return Node(
+        name=name,
+        id="",
+        private_address=address,
+        public_address=address,
+        ssh=Endpoint(address, 22),
+        host_key="",
+        disk="the second disk",
+    )
 
 
 def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:

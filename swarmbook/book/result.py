@@ -77,16 +77,16 @@ class StepResult:
         """Return the result as structured data, which the run and its record read from the cell's output."""
         checks, plain = ([], self.table) if not isinstance(self.table, CheckTable) else (self.table.checks, None)
         return StepOutput(
-            self.summary(),
-            Counts(self.hosts, len(self.changes), len(checks), len(self.failed)),
-            tuple(_to_recorded_change(change) for change in self.changes),
-            tuple(checks),
-            tuple(plain.columns) if plain is not None else (),
-            tuple(tuple(row) for row in plain.rows) if plain is not None else (),
-            self.commands,
-            self.seconds,
-            self.looked,
-            self.stopped,
+            summary=self.summary(),
+            counts=Counts(self.hosts, len(self.changes), len(checks), len(self.failed)),
+            changes=tuple(_to_recorded_change(change) for change in self.changes),
+            checks=tuple(checks),
+            columns=tuple(plain.columns) if plain is not None else (),
+            rows=tuple(tuple(row) for row in plain.rows) if plain is not None else (),
+            commands=self.commands,
+            seconds=self.seconds,
+            looked=self.looked,
+            stopped=self.stopped,
         )
 
     def __repr__(self) -> str:

@@ -193,7 +193,7 @@ class Step(ABC, Generic[Seen, Wanted]):
             seen = self.observe(book)
             wanted = self.want(book, seen)
             checks = [
-                Check(change.host, "pending change", "none", sentence(change), False)
+                Check(change.host, "pending change", wanted="none", seen=sentence(change), ok=False)
                 for change in changes_of(self, wanted, seen)
             ]
             checks += _checks_of(self, wanted, seen)
@@ -336,7 +336,16 @@ class _Execution:
             commands = self._book.transcript.since(self._position)
             if commands:
                 table = Table(["step"], [["stopped: " + error.what]])
-                display(StepResult((), table, commands, len(self._book.params.nodes), 0.0, stopped=True))
+                display(
+                    StepResult(
+                        changes=(),
+                        table=table,
+                        commands=commands,
+                        hosts=len(self._book.params.nodes),
+                        seconds=0.0,
+                        stopped=True,
+                    )
+                )
             AFTER_STEP.load()(self._book, failed=True)
         if raw is not None:
             assert error is not None
@@ -360,7 +369,17 @@ class _Execution:
         work = [] if looked else book.transcript.work_since(self._position, self._started)
         seconds = time.monotonic() - self._started
         picture = timeline(with_control_host([(0.0, seconds)], work), "Timeline of this step") if work else ""
-        result = StepResult(tuple(changes), shown, commands, hosts, seconds, looked, picture, traces=traces, said=said)
+        result = StepResult(
+            changes=tuple(changes),
+            table=shown,
+            commands=commands,
+            hosts=hosts,
+            seconds=seconds,
+            looked=looked,
+            picture=picture,
+            traces=traces,
+            said=said,
+        )
         AFTER_STEP.load()(self._book, failed=bool(result.failed))
         if result.failed:
             display(result)

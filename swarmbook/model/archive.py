@@ -127,21 +127,21 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
         datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
     )
     return Segment(
-        name,
-        time,
-        tags.get("cluster", ""),
-        tags.get("database", ""),
-        tags.get("member", ""),
-        tags.get("history", ""),
-        source,
-        (spans[0][0], spans[-1][1]) if spans else None,
-        until,
-        max(int(tags.get("bytes", 0)), 0),
-        int(tags.get("position", spans[-1][1] if spans else 0)),
-        since,
-        tags.get("followed", "").replace(";", ","),
-        "merged" in tags,
-        "scheduled" in tags,
+        id=name,
+        time=time,
+        cluster=tags.get("cluster", ""),
+        database=tags.get("database", ""),
+        member=tags.get("member", ""),
+        history=tags.get("history", ""),
+        source=source,
+        span=(spans[0][0], spans[-1][1]) if spans else None,
+        until=until,
+        size=max(int(tags.get("bytes", 0)), 0),
+        position=int(tags.get("position", spans[-1][1] if spans else 0)),
+        since=since,
+        replicated_gtids=tags.get("followed", "").replace(";", ","),
+        merged="merged" in tags,
+        scheduled="scheduled" in tags,
     )
 
 

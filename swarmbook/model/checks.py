@@ -61,7 +61,7 @@ class Check:
 
 def equal(host: str, name: str, wanted: object, seen: object) -> Check:
     """Build a check that passes if both values have the same string form."""
-    return Check(host, name, str(wanted), str(seen), str(wanted) == str(seen))
+    return Check(host, name, wanted=str(wanted), seen=str(seen), ok=str(wanted) == str(seen))
 
 
 #: The maximum number of rows for a check that passes with a different value on each host. Beyond that, one row lists

@@ -88,4 +88,4 @@ def parse_deployed_software(
             next=f"log in to investigate: swarmbook ssh {host}",
             code=Code.ANSWER_REFUSED,
         )
-    return Material(host, kind, name, version, digest[1] if digest else "", origin)
+    return Material(host=host, kind=kind, name=name, version=version, digest=digest[1] if digest else "", origin=origin)

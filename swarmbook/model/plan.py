@@ -272,11 +272,11 @@ def _step_to_json(step: PlannedStep) -> dict[str, Any]:
 
 def _step_from_json(data: Mapping[str, Any]) -> PlannedStep:
     return PlannedStep(
-        data["phase"],
-        data["step"],
-        tuple(change_from_json(change) for change in data["changes"]),
-        tuple(data["assumed"]),
-        data["unknown"],
+        phase=data["phase"],
+        step=data["step"],
+        changes=tuple(change_from_json(change) for change in data["changes"]),
+        assumed=tuple(data["assumed"]),
+        unknown=data["unknown"],
     )
 
 
@@ -326,18 +326,18 @@ def read_plan(path: Path) -> Plan:
         _FORMAT.require(data["format"], str(path))
         steps = tuple(_step_from_json(step) for step in data["steps"])
         plan = Plan(
-            data["cluster"],
-            data["parameters"],
-            data["notebooks"],
-            steps,
-            tuple(Cost(**c) for c in data["costs"]),
-            data["swarmbook"],
-            data["partial"],
-            {
+            cluster=data["cluster"],
+            parameters=data["parameters"],
+            notebooks=data["notebooks"],
+            steps=steps,
+            costs=tuple(Cost(**c) for c in data["costs"]),
+            swarmbook=data["swarmbook"],
+            partial=data["partial"],
+            reviews={
                 name: Review(dict(r["values"]), list(map(int, r["unknown_cells"])), list(map(str, r["source"])))
                 for name, r in data.get("reviews", {}).items()
             },
-            tuple(data.get("sequence", ())),
+            sequence=tuple(data.get("sequence", ())),
         )
         if sorted(plan.order) != sorted(plan.notebooks):
             raise ValueError("its sequence does not match its notebooks")

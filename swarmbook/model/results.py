@@ -121,7 +121,7 @@ def read_check(data: Mapping[str, Any]) -> Check:
     """Parse a check from a ledger or a step's output. An unknown code becomes the default code."""
     host, name, wanted, seen = (str(data.get(key)) for key in ("host", "name", "wanted", "seen"))
     code = _CODES.get(data.get("code", ""), Code.CHECK_FAILED)
-    return Check(host, name, wanted, seen, bool(data.get("ok")), code)
+    return Check(host, name, wanted=wanted, seen=seen, ok=bool(data.get("ok")), code=code)
 
 
 @dataclass(frozen=True)
@@ -259,18 +259,18 @@ class NotebookRecord:
         error: Mapping[str, Any] | None = data.get("error")
         kernel, cells, imports = (float(data.get(f"{name}_seconds") or 0) for name in ("kernel", "cell", "import"))
         return cls(
-            str(data["number"]),
-            str(data["name"]),
-            str(data["status"]),
-            float(data.get("seconds") or 0),
-            kernel,
-            cells,
-            imports,
-            str(data.get("notebook") or ""),
-            tuple(StepRecord.from_json(step) for step in data.get("steps") or ()),
-            {key: str(value) for key, value in error.items()} if error else None,
-            str(data.get("proof") or ""),
-            tuple(str(line) for line in data.get("lines") or ()),
+            number=str(data["number"]),
+            name=str(data["name"]),
+            status=str(data["status"]),
+            seconds=float(data.get("seconds") or 0),
+            kernel_seconds=kernel,
+            cell_seconds=cells,
+            import_seconds=imports,
+            notebook=str(data.get("notebook") or ""),
+            steps=tuple(StepRecord.from_json(step) for step in data.get("steps") or ()),
+            error={key: str(value) for key, value in error.items()} if error else None,
+            proof=str(data.get("proof") or ""),
+            lines=tuple(str(line) for line in data.get("lines") or ()),
         )
 
 

@@ -166,21 +166,21 @@ def snapshots_with_tag(rows: Any, tag: str) -> Iterator[tuple[str, datetime, Map
 
 def _parse_snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Snapshot:
     return Snapshot(
-        name,
-        time,
-        values.get("cluster", ""),
-        values.get("database", ""),
-        values.get("member", ""),
-        values.get("position", ""),
-        values.get("gtid", "").replace(";", ","),
-        values.get("server", ""),
-        max(int(values.get("bytes", 0)), 0),
-        float(values.get("seconds", 0.0)),
-        values.get("state") == "complete",
-        values.get("token", ""),
-        "",
-        values.get("source", ""),
-        values.get("followed", "").replace(";", ","),
+        id=name,
+        time=time,
+        cluster=values.get("cluster", ""),
+        database=values.get("database", ""),
+        member=values.get("member", ""),
+        position=values.get("position", ""),
+        gtid=values.get("gtid", "").replace(";", ","),
+        server=values.get("server", ""),
+        size=max(int(values.get("bytes", 0)), 0),
+        seconds=float(values.get("seconds", 0.0)),
+        complete=values.get("state") == "complete",
+        token=values.get("token", ""),
+        marker="",
+        source=values.get("source", ""),
+        replicated_gtids=values.get("followed", "").replace(";", ","),
     )
 
 

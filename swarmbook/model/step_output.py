@@ -78,16 +78,16 @@ class StepOutput:
             return cls(counts=counts)
         table = data.get("table") or {}
         return cls(
-            str(data.get("summary") or ""),
-            counts,
-            tuple(RecordedChange.from_json(change) for change in changes),
-            tuple(read_check(check) for check in checks),
-            tuple(str(column) for column in table.get("columns") or ()),
-            tuple(tuple(map(str, row)) for row in table.get("rows") or ()),
-            tuple(_ungroup_commands(data.get("commands") or ())),
-            float(data.get("seconds") or 0),
-            bool(data.get("looked")),
-            bool(data.get("stopped")),
+            summary=str(data.get("summary") or ""),
+            counts=counts,
+            changes=tuple(RecordedChange.from_json(change) for change in changes),
+            checks=tuple(read_check(check) for check in checks),
+            columns=tuple(str(column) for column in table.get("columns") or ()),
+            rows=tuple(tuple(map(str, row)) for row in table.get("rows") or ()),
+            commands=tuple(_ungroup_commands(data.get("commands") or ())),
+            seconds=float(data.get("seconds") or 0),
+            looked=bool(data.get("looked")),
+            stopped=bool(data.get("stopped")),
         )
 
 
@@ -159,12 +159,12 @@ def _ungroup_commands(groups: Sequence[Mapping[str, Any]]) -> list[Command]:
     for group in groups:
         for host, began, seconds in group["ran"]:
             command = Command(
-                str(host),
-                str(group["text"]),
-                int(group["exit"]),
-                float(seconds),
-                str(group.get("tail", "")),
-                float(began),
+                host=str(host),
+                text=str(group["text"]),
+                exit=int(group["exit"]),
+                seconds=float(seconds),
+                tail=str(group.get("tail", "")),
+                began=float(began),
             )
             commands.append(command)
     return sorted(commands, key=lambda command: command.began)

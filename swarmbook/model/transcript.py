@@ -56,7 +56,14 @@ class Transcript:
     def record(self, host: str, text: str, exit: int, seconds: float, output: str = "") -> None:
         """Add a command to the transcript, with secrets masked."""
         tail = mask("\n".join(sanitize_text(output).strip().splitlines()[-5:]))[-800:] if exit else ""
-        command = Command(host, mask(sanitize_text(text)), exit, round(seconds, 3), tail, time.time() - seconds)
+        command = Command(
+            host=host,
+            text=mask(sanitize_text(text)),
+            exit=exit,
+            seconds=round(seconds, 3),
+            tail=tail,
+            began=time.time() - seconds,
+        )
         with self._lock:
             self._commands.append(command)
             self._ended.append(time.monotonic())

@@ -176,7 +176,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     signer = SignatureInfo(key)
     if key:
         facts["signature"] = f"signed by {key}, not checked against any allowed_signers"
-        signer = _identify_signer(folder, raw, manifest_data, chain, policy)
+        signer = _identify_signer(folder, raw=raw, manifest_data=manifest_data, chain=chain, policy=policy)
         if signer.principal:
             facts["signature"] = f"by {signer.principal}, {signer.key}, as {signer.file} allows"
     elif policy.signers:
@@ -387,7 +387,7 @@ def _identify_signer(
     cluster = policy.cluster or manifest_data["cluster"]
     try:
         when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
-        verdict = verify(raw, folder / manifest.SIGNATURE, policy.signers, when, cluster)
+        verdict = verify(raw, signature=folder / manifest.SIGNATURE, signers=policy.signers, when=when, cluster=cluster)
     except (KeyError, ValueError):
         raise AuditMismatch(f"{ledger.FILE}: the final event has no timestamp") from None
     except WorldError as error:

@@ -61,7 +61,12 @@ def policy_for(
         )
     signers = signers or signers_from_environment()
     return Policy(
-        root, run or resolved.name, name, in_place, tuple(allowed_signers(root, name, signers)), bool(signers)
+        root=root,
+        run=run or resolved.name,
+        cluster=name,
+        in_runs_folder=in_place,
+        signers=tuple(allowed_signers(root, name, signers)),
+        signers_given=bool(signers),
     )
 
 

@@ -206,27 +206,27 @@ class _RecordBuilder:
             digests.update(chapter.get("modules", {}).items())
             digests[str(chapter.get("notebook"))] = chapter.get("sha256")
         return Record(
-            folder,
-            str(run.get("run") or ""),
-            str(run.get("cluster") or ""),
-            str(end.get("status") or states.RUNNING),
-            end.get("exit_code"),
-            began,
-            float(end.get("seconds") or elapsed),
-            tuple(notebooks),
-            tuple(sorted(self._commands, key=lambda command: command.began)),
-            dict(run.get("parameters") or {}),
-            self._plan,
-            tuple(self._approvals),
-            tuple(self._failures),
-            Link(*(str(parent.get(key) or "") for key in ("run", "status", "head"))) if parent else None,
-            str(run.get("note") or ""),
-            _string_values({key: run[key] for key in _CONTEXT_KEYS if run.get(key)}),
-            _string_values({**versions, **(run.get("packages") or {})}),
-            _string_values(digests),
-            self._host_keys,
-            self._addresses,
-            tuple(self._materials.values()),
+            folder=folder,
+            run=str(run.get("run") or ""),
+            cluster=str(run.get("cluster") or ""),
+            status=str(end.get("status") or states.RUNNING),
+            exit_code=end.get("exit_code"),
+            began=began,
+            seconds=float(end.get("seconds") or elapsed),
+            chapters=tuple(notebooks),
+            commands=tuple(sorted(self._commands, key=lambda command: command.began)),
+            parameters=dict(run.get("parameters") or {}),
+            plan=self._plan,
+            approvals=tuple(self._approvals),
+            failures=tuple(self._failures),
+            parent=Link(*(str(parent.get(key) or "") for key in ("run", "status", "head"))) if parent else None,
+            note=str(run.get("note") or ""),
+            facts=_string_values({key: run[key] for key in _CONTEXT_KEYS if run.get(key)}),
+            versions=_string_values({**versions, **(run.get("packages") or {})}),
+            notebooks=_string_values(digests),
+            host_keys=self._host_keys,
+            addresses=self._addresses,
+            materials=tuple(self._materials.values()),
             reason=str(run.get("reason") or ""),
             paths={str(c["number"]): str(c["path"]) for c in chapters if c.get("path")},
             checks_only=bool(run.get("checks_only")),
@@ -300,7 +300,9 @@ class _RecordBuilder:
         seconds = float(event.get("seconds") or 0)
         host, text, tail = (str(event.get(key) or "") for key in ("host", "text", "tail"))
         began = _parse_time(event.get("time")) - seconds  # the event's time is the command's end
-        command = Command(host, text.strip(), int(event.get("exit") or 0), seconds, tail, began)
+        command = Command(
+            host=host, text=text.strip(), exit=int(event.get("exit") or 0), seconds=seconds, tail=tail, began=began
+        )
         self._commands.append(command)
         if self._current_step is not None:
             self._commands_by_step.setdefault(self._current_step, []).append(command)
@@ -319,13 +321,23 @@ class _RecordBuilder:
 
     def _handle_approval(self, event: Event) -> None:
         time, word, by, how = (str(event.get(key) or "") for key in ("time", "word", "by", "how"))
-        self._approvals.append(Approved(time, word, by, how, tuple(str(line) for line in event.get("what") or ())))
+        self._approvals.append(
+            Approved(time=time, word=word, by=by, how=how, what=tuple(str(line) for line in event.get("what") or ()))
+        )
 
     def _handle_failure(self, event: Event) -> None:
         if event.get("what") == ledger.TORN:
             return
         number, what, detail, code = (str(event.get(key) or "") for key in ("number", "what", "detail", "code"))
-        self._failures.append(Failure(number, what, detail, code, tuple(str(t) for t in event.get("lines") or ())))
+        self._failures.append(
+            Failure(
+                number=number,
+                what=what,
+                detail=detail,
+                code=code,
+                lines=tuple(str(t) for t in event.get("lines") or ()),
+            )
+        )
 
 
 def _folder_time(folder: Path) -> float:
@@ -358,7 +370,13 @@ def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
         )
     failed = {failure.number for failure in record.failures}
     failures = [
-        Failure(c.number, c.error.get("ename", "Error"), c.error.get("evalue", ""), c.error.get("code", ""), c.lines)
+        Failure(
+            number=c.number,
+            what=c.error.get("ename", "Error"),
+            detail=c.error.get("evalue", ""),
+            code=c.error.get("code", ""),
+            lines=c.lines,
+        )
         for c in reported
         if c.error and c.number not in failed
     ]

@@ -87,13 +87,15 @@ def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> ResumableR
             next=f"swarmbook audit {shell_quoted(folder)}",
         )
     return ResumableRun(
-        folder,
-        record.run,
-        record.cluster,
-        full_record.status,
-        full_record.head,
-        record.parameters,
-        tuple(record.paths.get(chapter.number, chapter.number) for chapter in record.chapters),
-        frozenset(record.paths.get(c.number, c.number) for c in record.chapters if c.status == states.COMPLETED),
-        record.checks_only,
+        folder=folder,
+        run=record.run,
+        cluster=record.cluster,
+        status=full_record.status,
+        head=full_record.head,
+        parameters=record.parameters,
+        chapters=tuple(record.paths.get(chapter.number, chapter.number) for chapter in record.chapters),
+        completed=frozenset(
+            record.paths.get(c.number, c.number) for c in record.chapters if c.status == states.COMPLETED
+        ),
+        checks_only=record.checks_only,
     )

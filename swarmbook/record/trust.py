@@ -59,7 +59,11 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
             return journaled
     except AuditMismatch as mismatch:
         raise _not_trusted_error(
-            "the run", folder, str(mismatch), mismatch.code, f"swarmbook audit {shell_quoted(folder)}"
+            "the run",
+            where=folder,
+            reason=str(mismatch),
+            code=mismatch.code,
+            next=f"swarmbook audit {shell_quoted(folder)}",
         ) from None
     if (folder / manifest.FILE).exists():
         report = audit(folder, root, cluster=cluster)
@@ -67,14 +71,22 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
             return chain
         if report.exit_code != EXIT_UNTRUSTED:
             raise _not_trusted_error(
-                "the run", folder, report.finding, Code(report.code), f"swarmbook audit {shell_quoted(folder)}"
+                "the run",
+                where=folder,
+                reason=report.finding,
+                code=Code(report.code),
+                next=f"swarmbook audit {shell_quoted(folder)}",
             )
         reason = report.finding
     else:
         reason = "it was killed before it was signed, and it was not started on this computer"
     if cluster is None or _is_destructive(numbers):
         raise _not_trusted_error(
-            "the run", folder, reason, Code.RECORD_NOT_VOUCHED, _resume_advice(f"--resume {folder}", cluster)
+            "the run",
+            where=folder,
+            reason=reason,
+            code=Code.RECORD_NOT_VOUCHED,
+            next=_resume_advice(f"--resume {folder}", cluster),
         )
     return chain
 
@@ -95,7 +107,11 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
             return
         if report.exit_code != EXIT_UNTRUSTED:
             raise _not_trusted_error(
-                "the plan", file, report.finding, Code(report.code), f"swarmbook audit {file.parent}"
+                "the plan",
+                where=file,
+                reason=report.finding,
+                code=Code(report.code),
+                next=f"swarmbook audit {file.parent}",
             )
         reason = report.finding
     elif signature.exists():
@@ -105,22 +121,24 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
         except BadSignature as error:
             raise _not_trusted_error(
                 "the plan",
-                signature,
-                f"the signature does not match the plan ({error})",
-                Code.RECORD_CHANGED,
-                _REPLAN_COMMAND,
+                where=signature,
+                reason=f"the signature does not match the plan ({error})",
+                code=Code.RECORD_CHANGED,
+                next=_REPLAN_COMMAND,
             ) from None
         if verdict.principal or digest:
             return
         known = f" in {', '.join(map(str, signer_files))}" if signer_files else ": there is no allowed signers file"
         reason = f"signed by {verdict.key}, which is not an allowed signer of cluster {plan.cluster}{known}"
         if signer_files:
-            raise _not_trusted_error("the plan", file, reason, Code.RECORD_FOREIGN_KEY, _REPLAN_COMMAND)
+            raise _not_trusted_error(
+                "the plan", where=file, reason=reason, code=Code.RECORD_FOREIGN_KEY, next=_REPLAN_COMMAND
+            )
     else:
         reason = "unsigned"
     if not given or _is_destructive(plan.notebooks):
         next = f"review the plan (less {file}), then: swarmbook run --plan {file} --approve {plan.digest}"
-        raise _not_trusted_error("the plan", file, reason, Code.RECORD_NOT_VOUCHED, next)
+        raise _not_trusted_error("the plan", where=file, reason=reason, code=Code.RECORD_NOT_VOUCHED, next=next)
 
 
 def sign_plan(file: Path, signing: SigningKey) -> str:

@@ -62,11 +62,13 @@ def draw_curves(
         parts.append(
             tag("path", class_="grid", d=f"M{_LEFT_MARGIN} {height:.0f} H{_LEFT_MARGIN + _PLOT_WIDTH}", fill="none")
         )
-        parts.append(text_at("faint", _LEFT_MARGIN - 8, f"{height + 4:.0f}", f"{top * share:.3g}{unit}", "end"))
+        parts.append(
+            text_at("faint", x=_LEFT_MARGIN - 8, y=f"{height + 4:.0f}", text=f"{top * share:.3g}{unit}", anchor="end")
+        )
     for share in (0.0, 0.5, 1.0):
         at = first + span * share
         label = f"{at:.0f} s" if elapsed else _time_label(at, span, now)
-        parts.append(text_at("faint", f"{x(at):.0f}", _TOP_MARGIN + _PLOT_HEIGHT + 20, label, "middle"))
+        parts.append(text_at("faint", x=f"{x(at):.0f}", y=_TOP_MARGIN + _PLOT_HEIGHT + 20, text=label, anchor="middle"))
     label_positions: list[float] = []
     summary = []
     for number, curve in enumerate(drawn):
@@ -99,7 +101,7 @@ def draw_curves(
     page_height = (
         _TOP_MARGIN + _PLOT_HEIGHT + 36 + max(0, int(max(label_positions, default=0)) - _TOP_MARGIN - _PLOT_HEIGHT)
     )
-    return picture(_PAGE_WIDTH, page_height, title, "; ".join(summary), parts)
+    return picture(_PAGE_WIDTH, height=page_height, title=title, summary="; ".join(summary), elements=parts)
 
 
 def _time_label(at: float, span: float, now: datetime | None) -> str:

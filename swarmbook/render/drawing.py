@@ -125,10 +125,10 @@ def topology(cards: Sequence[Card], title: str = "Components by node") -> str:
     summary = "; ".join(_describe_card(card) for card in cards)
     return picture(
         max(across * (_CARD_WIDTH + _GAP) + _GAP, 2 * _CARD_WIDTH),
-        42 + rows * (card_height + _GAP),
-        title,
-        summary,
-        elements,
+        height=42 + rows * (card_height + _GAP),
+        title=title,
+        summary=summary,
+        elements=elements,
     )
 
 
@@ -147,7 +147,9 @@ def _axis(seconds: float, height: int) -> list[Markup]:
     for tick in range(5):
         x = _LABEL_WIDTH + _LANE_WIDTH * tick / 4
         elements.append(tag("path", class_="grid", d=f"M{x:.0f} 40 V{height - 26}", fill="none"))
-        elements.append(text_at("faint", f"{x:.0f}", height - 10, f"{seconds * tick / 4:.1f} s", "middle"))
+        elements.append(
+            text_at("faint", x=f"{x:.0f}", y=height - 10, text=f"{seconds * tick / 4:.1f} s", anchor="middle")
+        )
     return elements
 
 
@@ -189,8 +191,8 @@ def draw_member_states(samples: Sequence[tuple[float, str, str]], title: str = "
                 )
             )
             if width > 7 * len(state):
-                elements.append(text_at("bar", f"{x + width / 2:.1f}", y + 16, state, "middle"))
-    return picture(_PAGE_WIDTH, height, title, "; ".join(summary), elements)
+                elements.append(text_at("bar", x=f"{x + width / 2:.1f}", y=y + 16, text=state, anchor="middle"))
+    return picture(_PAGE_WIDTH, height=height, title=title, summary="; ".join(summary), elements=elements)
 
 
 def _legend(kinds: Sequence[str]) -> list[Markup]:
@@ -276,7 +278,7 @@ def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") 
         bars = merge_spans(spans, seconds / _LANE_WIDTH)
         worked = total_duration(spans)
         elements.append(text_at("ink", 16, y + 13, truncate(host, 13)))
-        elements.append(text_at("faint", _PAGE_WIDTH - 8, y + 13, f"{worked:.1f} s", "end"))
+        elements.append(text_at("faint", x=_PAGE_WIDTH - 8, y=y + 13, text=f"{worked:.1f} s", anchor="end"))
         elements += [
             tag(
                 "rect",
@@ -289,4 +291,6 @@ def timeline(work: Sequence[tuple[str, float, float]], title: str = "Timeline") 
             for begin, end in bars
         ]
         summary.append(f"{host} {worked:.1f} s")
-    return picture(_PAGE_WIDTH, height, title, f"{', '.join(summary)}, of {seconds:.1f} s", elements)
+    return picture(
+        _PAGE_WIDTH, height=height, title=title, summary=f"{', '.join(summary)}, of {seconds:.1f} s", elements=elements
+    )

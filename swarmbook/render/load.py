@@ -101,7 +101,7 @@ def draw_load(
             for gap_start, gap_end in shown
         ]
     )
-    return picture(_WIDTH, _HEIGHT, title, _summary(columns, shown, writers), elements)
+    return picture(_WIDTH, height=_HEIGHT, title=title, summary=_summary(columns, shown, writers), elements=elements)
 
 
 def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
@@ -113,7 +113,9 @@ def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
     for part in (0.0, 0.5, 1.0):
         y = _RATE_TOP + _RATE_HEIGHT * (1 - part)
         elements.append(tag("path", class_="grid", d=f"M{_PLOT_LEFT} {y:.1f} H{_PLOT_RIGHT}", fill="none"))
-        elements.append(text_at("faint key", _PLOT_LEFT - 6, f"{y + 4:.1f}", f"{max_rate * part:g}", "end"))
+        elements.append(
+            text_at("faint key", x=_PLOT_LEFT - 6, y=f"{y + 4:.1f}", text=f"{max_rate * part:g}", anchor="end")
+        )
     for decade in range(_DECADES + 1):
         seconds = _MIN_LATENCY_S * 10**decade
         elements.append(
@@ -129,16 +131,20 @@ def _axes(begin: float, end: float, max_rate: float) -> list[Markup]:
         elements.append(
             text_at(
                 f"faint {'aside' if decade % _DECADES else 'key'}",
-                _PLOT_LEFT - 6,
-                f"{_latency_y(seconds) + 4:.1f}",
-                text,
-                "end",
+                x=_PLOT_LEFT - 6,
+                y=f"{_latency_y(seconds) + 4:.1f}",
+                text=text,
+                anchor="end",
             )
         )
     for tick in range(6):
         anchor = {0: "start", 5: "end"}.get(tick, "middle")
         text = f"{begin + (end - begin) * tick / 5:.0f} s"
-        elements.append(text_at("faint key", f"{_PLOT_LEFT + _PLOT_WIDTH * tick / 5:.1f}", _HEIGHT - 10, text, anchor))
+        elements.append(
+            text_at(
+                "faint key", x=f"{_PLOT_LEFT + _PLOT_WIDTH * tick / 5:.1f}", y=_HEIGHT - 10, text=text, anchor=anchor
+            )
+        )
     return elements
 
 
@@ -174,7 +180,7 @@ def _writer_marks(places: Sequence[tuple[float, str]]) -> list[Markup]:
 def _label(kind: str, x: float, y: float, text: str) -> Markup:
     """Centre a label at ``x``, but keep it inside the picture."""
     half = _CHAR_WIDTH * len(text) / 2
-    return text_at(kind, f"{min(max(x, _PLOT_LEFT + half), _PLOT_RIGHT - half):.1f}", y, text, "middle")
+    return text_at(kind, x=f"{min(max(x, _PLOT_LEFT + half), _PLOT_RIGHT - half):.1f}", y=y, text=text, anchor="middle")
 
 
 def _latency_y(seconds: float) -> float:

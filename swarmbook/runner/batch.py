@@ -94,7 +94,9 @@ def run_jobs(jobs: Sequence[Job], at_once: int, report: Callable[[str], None]) -
         out, err = process.communicate()
         running.discard(process)
         code = Interrupted.exit_code if process.returncode == -signal.SIGINT else abs(process.returncode)
-        outcome = Outcome(job.cluster, code, round(time.monotonic() - began, 1), out, err)
+        outcome = Outcome(
+            cluster=job.cluster, exit_code=code, seconds=round(time.monotonic() - began, 1), stdout=out, stderr=err
+        )
         report(f"{job.cluster}: {outcome.status}, {outcome.seconds:.1f} s")
         return outcome
 

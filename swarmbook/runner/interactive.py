@@ -190,7 +190,13 @@ class InteractiveRecord:
         assert self._evidence is not None
         failed = status not in (states.RUNNING, states.COMPLETED)
         seconds = round(time.monotonic() - self._began, 3)
-        return RunResult(self._evidence.folder, status, int(failed), seconds, (self._record,))
+        return RunResult(
+            folder=self._evidence.folder,
+            status=status,
+            exit_code=int(failed),
+            seconds=seconds,
+            chapters=(self._record,),
+        )
 
     def _save(self) -> None:
         result = self._result(self._record.status)

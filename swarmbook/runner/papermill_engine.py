@@ -115,7 +115,15 @@ class SwarmbookEngine:
             with contextlib.ExitStack() as stack:
                 signals = stop or stack.enter_context(StopSignals())
                 kernels = pool or stack.enter_context(KernelPool(env=env, cwd=kernel_cwd))
-                run = Execution(nb, target, kernels, signals, listener, timeout or execution_timeout, grace)
+                run = Execution(
+                    nb=nb,
+                    path=target,
+                    pool=kernels,
+                    stop=signals,
+                    listener=listener,
+                    cell_timeout=timeout or execution_timeout,
+                    grace=grace,
+                )
                 run.output_files = {"stdout": stdout_file, "stderr": stderr_file}
                 run.log_output = log_output
                 run.allow_exit = allow_exit

@@ -165,7 +165,13 @@ def run_notebooks(
     register()
 
     def result(current_status: str) -> RunResult:
-        return RunResult(folder, current_status, exit_code, round(time.monotonic() - began, 3), tuple(records))
+        return RunResult(
+            folder=folder,
+            status=current_status,
+            exit_code=exit_code,
+            seconds=round(time.monotonic() - began, 3),
+            chapters=tuple(records),
+        )
 
     warm_up = None if all(c.own and c.own.is_plain for c in chapters) else WARM_UP_SCRIPT
     with StopSignals() as stop:
@@ -186,13 +192,26 @@ def run_notebooks(
                 records[index] = replace(records[index], status=states.RUNNING)
                 write_summary(result(states.RUNNING), console)
                 evidence.notebook_began(chapter)
-                records[index], code = _execute(chapter, folder, console, pool, stop, cell_timeout_s, evidence)
+                records[index], code = _execute(
+                    chapter,
+                    folder=folder,
+                    console=console,
+                    pool=pool,
+                    stop=stop,
+                    cell_timeout_s=cell_timeout_s,
+                    evidence=evidence,
+                )
                 if status == states.COMPLETED or records[index].status == states.INTERRUPTED:
                     status = records[index].status
                     exit_code = code
                 if on_failure is not None and not stop.requested:
                     records[index] = collect_failure_logs(
-                        records[index], code, folder, on_failure, lambda: stop.requested, console
+                        records[index],
+                        exit_code=code,
+                        folder=folder,
+                        on_failure=on_failure,
+                        stopped=lambda: stop.requested,
+                        console=console,
                     )
                 if status == states.INTERRUPTED:
                     evidence.run_interrupted(stop.name)

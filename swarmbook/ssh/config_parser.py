@@ -154,7 +154,7 @@ def _read_config_file(file: Path, entry: HostConfig, *, active: bool, never: boo
         elif key not in _SUPPORTED_KEYWORDS:
             entry.ignored_keywords.append(match["key"])
         elif len(arguments) == 1 or (arguments and key in _PROXY_KEYWORDS):
-            _store_setting(entry, key, arguments, where, unknown)
+            _store_setting(entry, key=key, arguments=arguments, where=where, unknown=unknown)
         else:
             raise config_error(
                 f"{match['key']} requires exactly one value",

@@ -156,7 +156,7 @@ class Host:
             server_login_limit(endpoint),
             login_limit,
         ):
-            return self._log_in(name, endpoint, keys, gateway, where)
+            return self._log_in(name, endpoint=endpoint, keys=keys, gateway=gateway, where=where)
 
     def _log_in(self, name: str, endpoint: Endpoint, keys: KeySequence, gateway: Any, where: str) -> Any:
         import fabric
@@ -193,17 +193,24 @@ class Host:
             connection.open()
         except paramiko.BadHostKeyException as error:
             expected, actual = (f"{key.get_name()} {key.get_base64()}" for key in (error.expected_key, error.key))
-            raise host_key_changed_error(name, user, endpoint, expected, actual, self._cluster.known_hosts) from None
+            raise host_key_changed_error(
+                name,
+                user=user,
+                endpoint=endpoint,
+                expected=expected,
+                actual=actual,
+                known_hosts=self._cluster.known_hosts,
+            ) from None
         except paramiko.AuthenticationException as error:
             # paramiko keeps the server's banner even if the server has since closed the connection.
             banner = getattr(getattr(connection.client.get_transport(), "auth_handler", None), "banner", None) or b""
             raise key_refused_error(
                 name,
-                user,
-                endpoint,
-                keys,
-                banner.decode(errors="replace"),
-                ", ".join(getattr(error, "allowed_types", ())),
+                user=user,
+                endpoint=endpoint,
+                keys=keys,
+                banner=banner.decode(errors="replace"),
+                allowed=", ".join(getattr(error, "allowed_types", ())),
             ) from None
         except FileNotFoundError as error:
             raise HostUnreachable(
@@ -309,7 +316,15 @@ class Host:
                 channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s))
                 line = frame.command(self.node.user, *bounded, root=self.as_root if root is None else root)
                 stdin = frame.stdin_chunks(command, flow.sent)
-                output = execute(channel, line, timeout_s + KILL_GRACE_S, most, stdin, output_filter, flow.stall_s)
+                output = execute(
+                    channel,
+                    command=line,
+                    timeout_s=timeout_s + KILL_GRACE_S,
+                    max_bytes=most,
+                    sent=stdin,
+                    sink=output_filter,
+                    stall_s=flow.stall_s,
+                )
             stage, output = frame.extract(output_filter.finish(output) if output_filter else output)
             if output.exit == _NO_EXIT_STATUS and not self.connection().transport.is_active():
                 raise EOFError("the connection closed before the command finished")

@@ -104,14 +104,25 @@ class RouteSettings:
         user = user or _validated(entry.first("user"), _USER, "user name") or getpass.getuser()
         address = self._address(entry, file)
         files = tuple(
-            Setting(os.path.expanduser(expand_tokens(setting, host, address, number, user)), setting.where)
+            Setting(
+                os.path.expanduser(expand_tokens(setting, name=host, host=address, port=number, user=user)),
+                setting.where,
+            )
             for setting in entry.settings.get("identityfile", ())
             if setting.value != "none"
         )
-        _check_certificates(entry, files, lambda setting: expand_tokens(setting, host, address, number, user))
+        _check_certificates(
+            entry, files, lambda setting: expand_tokens(setting, name=host, host=address, port=number, user=user)
+        )
         only = (setting := entry.first("identitiesonly")) is not None and setting.value.lower() == "yes"
         by = f"{host} in {entry.matched_by}" if entry.matched_by else ""
-        route = Route(Login(user, Endpoint(address, number)), files, only, self._agent_of(entry), by)
+        route = Route(
+            login=Login(user, Endpoint(address, number)),
+            files=files,
+            identities_only=only,
+            agent=self._agent_of(entry),
+            config_origin=by,
+        )
         if jump is None:
             jump = _jump_hosts(entry)
         route = self._with_key_and_jump(route, jump, depth)
@@ -175,7 +186,11 @@ class RouteSettings:
     @staticmethod
     def _address(entry: HostConfig, file: Path) -> str:
         setting = entry.first("hostname")
-        value = expand_tokens(setting, entry.name, entry.name, 0, "", only="%h") if setting is not None else entry.name
+        value = (
+            expand_tokens(setting, name=entry.name, host=entry.name, port=0, user="", only="%h")
+            if setting is not None
+            else entry.name
+        )
         canonical = entry.first("canonicalizehostname")
         if canonical is not None and canonical.value.lower() != "no":
             raise config_error(

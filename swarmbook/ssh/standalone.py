@@ -47,7 +47,16 @@ class StandaloneHost(Host):
 
     def __init__(self, name: str, route: Route, cluster: Cluster, transcript: Transcript, **options: Any) -> None:
         end = route.login.endpoint
-        node = Node(name, "", "", end.host, end, "", route.login.user, tunnel=True)
+        node = Node(
+            name=name,
+            id="",
+            private_address="",
+            public_address=end.host,
+            ssh=end,
+            host_key="",
+            user=route.login.user,
+            tunnel=True,
+        )
         super().__init__(node, cluster, transcript, **options)
         defaults = [str(Path.home() / ".ssh" / key) for key in _DEFAULT_KEY_FILES]
         # A runbook reads ssh_key_file from its original location. A cluster, in contrast, copies the key into its
@@ -70,7 +79,13 @@ class StandaloneHost(Host):
                 name = f"{self.name}'s jump host"
                 via = StandaloneHost(name, self._route.jump, self._cluster, self._transcript, timeout_s=self.timeout_s)
                 transport = stack.enter_context(contextlib.closing(via)).connection().transport
-                jump = Jump(via.node.ssh, via.node.host_key, via.node.user, via.identity, via.node.jump)
+                jump = Jump(
+                    ssh=via.node.ssh,
+                    host_key=via.node.host_key,
+                    user=via.node.user,
+                    identity=via.identity,
+                    jump=via.node.jump,
+                )
             try:
                 self.node = replace(self.node, jump=jump, host_key=self._pin_host_key(transport))
                 return super()._open()
