@@ -32,7 +32,10 @@ class PlanResult(Plan):
         rows = []
         for step in self.steps:
             start = (step.phase, plan_title(step.step))
-            rows += [(*start, c.host, sentence(c), c.word.value if c.word else "") for c in step.changes]
+            rows += [
+                (*start, change.host, sentence(change), change.word.value if change.word else "")
+                for change in step.changes
+            ]
             rows += [(*start, "", f"not known yet: {step.unknown}", "")] if step.unknown else []
         return pandas.DataFrame(rows, columns=_CHANGE_COLUMNS)
 

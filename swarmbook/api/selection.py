@@ -118,9 +118,9 @@ def default_notebooks(params: Params) -> list[str]:
     if not describes_cluster(params) and not (home() / "notebooks" / PHASES[PhaseId.PROVISION].file).exists():
         if params.with_notebooks:  # a project that has only runbooks
             return _user_notebooks(params)
-        if found := sorted((home() / "notebooks").glob("[!0-39]*.ipynb")):
+        if paths := sorted((home() / "notebooks").glob("[!0-39]*.ipynb")):
             raise UsageError(
-                "no notebook was selected", next=f"swarmbook run PARAMS --only {shell_quoted(reference(found[0]))}"
+                "no notebook was selected", next=f"swarmbook run PARAMS --only {shell_quoted(reference(paths[0]))}"
             )
     leaving = Cluster(params.cluster).leaving(params.nodes)
     return [*([PhaseId.SCALE] if leaving else []), *selected_notebooks(params, None, None, None)]
@@ -219,7 +219,7 @@ def plan_to_apply(
     cluster = Cluster(stored.cluster)
     shown = loaded.reviews.items()
     if loaded.cluster != cluster.name or any(
-        r != build_review(read_user_notebook(n), loaded.parameters, cluster) for n, r in shown
+        r != build_review(read_user_notebook(notebook), loaded.parameters, cluster) for notebook, r in shown
     ):
         raise UsageError(
             "the code or values that the plan shows differ from those that would run",

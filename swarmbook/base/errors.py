@@ -283,7 +283,7 @@ def exit_code_for(name: str) -> int:
     Returns:
         The exit code of that class, or 3 for an unknown name.
     """
-    found = globals().get(name)
-    if isinstance(found, type) and issubclass(found, SwarmbookError):
-        return found.exit_code
+    error_class = globals().get(name)
+    if isinstance(error_class, type) and issubclass(error_class, SwarmbookError):
+        return error_class.exit_code
     return SwarmbookError.exit_code

@@ -20,7 +20,9 @@ def ignore_keys(root: Path) -> None:
     clusters = root / "clusters"
     # Check that this is a swarmbook project, because a command may run in an unrelated directory that also has a
     # clusters/ folder.
-    if (root / ".swarmbook.json").exists() or any(any(clusters.glob(each)) for each in (".records", "*/id_ed25519")):
+    if (root / ".swarmbook.json").exists() or any(
+        any(clusters.glob(pattern)) for pattern in (".records", "*/id_ed25519")
+    ):
         add_to_gitignore(clusters)
     # `swarmbook lab-hosts` generates this key for the sample parameter file.
     if (root / "hosts" / "id_ed25519").exists():

@@ -75,12 +75,12 @@ def _escaped_forms(value: str) -> Iterator[str]:
 def encoded_forms(value: str) -> set[str]:
     """Return every encoded or escaped form in which a secret could appear."""
     data = value.encode("utf-8", "surrogatepass")
-    found = {value, *_escaped_forms(value), *_base64_forms(data), data.hex(), data.hex().upper()}
+    forms = {value, *_escaped_forms(value), *_base64_forms(data), data.hex(), data.hex().upper()}
     if len(value) % 4 == 0 and re.fullmatch(r"[A-Za-z0-9+/]{16,}={0,2}", value) and re.search(r"[+/=]", value):
         # If the value is itself base64, such as a gossip key, also match other encodings of the decoded bytes.
         raw = base64.b64decode(value)
-        found |= {value.rstrip("="), base64.urlsafe_b64encode(raw).decode().rstrip("="), raw.hex(), raw.hex().upper()}
-    return {form for form in found if len(form) >= _MIN_LENGTH}
+        forms |= {value.rstrip("="), base64.urlsafe_b64encode(raw).decode().rstrip("="), raw.hex(), raw.hex().upper()}
+    return {form for form in forms if len(form) >= _MIN_LENGTH}
 
 
 def pem_fragments(text: str) -> set[str]:
@@ -175,20 +175,20 @@ class SecretFinder:
 
     def spans(self, text: str, names: Collection[str] = ()) -> list[tuple[int, int]]:
         """List the ranges of all matches in order, merging overlaps. Matches within one of ``names`` are omitted."""
-        found: list[tuple[int, int]] = []
+        spans: list[tuple[int, int]] = []
         if _JOIN_TOKEN_PREFIX in text:
-            found += [match.span() for match in _JOIN_TOKEN.finditer(text)]
+            spans += [match.span() for match in _JOIN_TOKEN.finditer(text)]
         if "PRIVATE KEY-----" in text:
-            found += [match.span(1) for match in _PEM_PRIVATE_KEY.finditer(text) if match[1]]
+            spans += [match.span(1) for match in _PEM_PRIVATE_KEY.finditer(text) if match[1]]
         if any(probe in text for probe in self._shortest_needles):
             for needle in self._needles:
                 at = text.find(needle)
                 while at >= 0:
                     if not _within_a_name(text, at, at + len(needle), names):
-                        found.append((at, at + len(needle)))
+                        spans.append((at, at + len(needle)))
                     at = text.find(needle, at + 1)
         joined: list[tuple[int, int]] = []
-        for start, end in sorted(found):
+        for start, end in sorted(spans):
             if joined and start < joined[-1][1]:
                 joined[-1] = (joined[-1][0], max(joined[-1][1], end))
             else:

@@ -114,12 +114,12 @@ def register_references(values: object, cwd: Path | None = None) -> None:
     if isinstance(values, (list, tuple)):
         for value in values:
             register_references(value, cwd)
-    elif isinstance(values, str) and (found := _EXTERNAL_REFERENCE.fullmatch(values)):
-        path = Path(found[2]).expanduser()
-        places = {found[2]} if found[1] == "env" else {str(path), str((cwd or Path()) / path)}
+    elif isinstance(values, str) and (match := _EXTERNAL_REFERENCE.fullmatch(values)):
+        path = Path(match[2]).expanduser()
+        places = {match[2]} if match[1] == "env" else {str(path), str((cwd or Path()) / path)}
         for place in places:
             with contextlib.suppress(OSError, ValueError):
-                register(_read_reference(found[1], place))
+                register(_read_reference(match[1], place))
 
 
 def watch_cluster_folder(cluster: Path) -> None:

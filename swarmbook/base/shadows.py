@@ -9,7 +9,7 @@ import sys
 def shadowing_files() -> list[str]:
     """List the files on ``sys.path`` that shadow a standard library module, whether or not it has been imported."""
     stdlib = os.path.realpath(os.path.dirname(os.__file__))
-    found = []
+    files = []
     for entry in sys.path:
         folder = os.path.realpath(entry or os.curdir)
         if folder == stdlib:
@@ -24,5 +24,5 @@ def shadowing_files() -> list[str]:
             if module not in sys.stdlib_module_names:
                 continue
             if suffix == "py" or (not suffix and os.path.isfile(os.path.join(path, "__init__.py"))):
-                found.append(path)
-    return found
+                files.append(path)
+    return files

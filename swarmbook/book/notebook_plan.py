@@ -27,7 +27,7 @@ from swarmbook.state.cluster import Cluster
 def build_review(notebook: UserNotebook, stored: Mapping[str, Any], cluster: Cluster) -> Review:
     """Collect a notebook's code and the values that it will receive. Secrets are masked."""
     cluster.register_secrets()
-    register_references([stored, [each.default for each in notebook.parameters.values()]], cluster.root)
+    register_references([stored, [declared.default for declared in notebook.parameters.values()]], cluster.root)
     values = {name: declared.default_source for name, declared in notebook.parameters.items()}
     given = notebook_values(notebook, stored, cluster.name)
     # pformat sorts dictionary keys, so the values appear in the same order as in the plan file.

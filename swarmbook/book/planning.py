@@ -36,7 +36,9 @@ class PlannedBook(Book):
     def plans(self, step: Step[Any, Any] | None) -> StepResult:
         """Plan a user's step instead of running it, and return an empty result. ``step`` is None for a check."""
         if step is not None:
-            if self.notebook and any((each.phase, each.step) == (self.phase, step.name) for each in self.ahead.steps):
+            if self.notebook and any(
+                (planned.phase, planned.step) == (self.phase, step.name) for planned in self.ahead.steps
+            ):
                 raise self.notebook.usage_error(f"two steps are named {step.name}", next="give each step its own name")
             self.observing = True
             plan_step(self, step)
@@ -94,13 +96,13 @@ def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
     if ahead.unplannable_reason:
         ahead.steps.append(PlannedStep(book.phase, step.name, unknown=ahead.unplannable_reason))
         return
-    found: Any = None
+    observation: Any = None
     observed = False
     assumed: tuple[str, ...] = ()
     if (not step.asks_nodes or book.ready()) and not (step.reads_data and ahead.restored):
         try:
             with book.asking():
-                found = step.observe(book)
+                observation = step.observe(book)
                 observed = True
         except OutOfOrder:
             # OutOfOrder is expected if an earlier step of the plan would create this step's prerequisites. In every
@@ -109,7 +111,7 @@ def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
                 raise
     if step.asks_nodes:
         assumed = tuple(name for name in book.params.nodes if not observed or name in ahead.absent)
-    state = step.assume(ahead, book.params, found)
+    state = step.assume(ahead, book.params, observation)
     changes = changes_of(step, step.want(book, state), state)
     step.forecast(ahead, state, changes)
     ahead.steps.append(PlannedStep(book.phase, step.name, tuple(changes), assumed))

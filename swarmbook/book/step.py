@@ -252,10 +252,14 @@ class Look:
             return planned
         execution = _Execution(book)
         with execution, book.looking():
-            found: Any = self.work(book)
-        if hasattr(found, "itertuples"):  # convert a pandas DataFrame to a Table
-            found = Table([str(column) for column in found.columns], found.itertuples(index=False))
-        table = found if isinstance(found, Table) else CheckTable(_require_list_of(Check, found, self.work.__name__))
+            findings: Any = self.work(book)
+        if hasattr(findings, "itertuples"):  # convert a pandas DataFrame to a Table
+            findings = Table([str(column) for column in findings.columns], findings.itertuples(index=False))
+        table = (
+            findings
+            if isinstance(findings, Table)
+            else CheckTable(_require_list_of(Check, findings, self.work.__name__))
+        )
         return execution.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:

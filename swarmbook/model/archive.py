@@ -112,8 +112,8 @@ def read_segments(rows: Any) -> list[Segment]:
     Raises:
         ValueError: The list or a tag is malformed.
     """
-    found = [_parse_segment(*row) for row in snapshots_with_tag(rows, SEGMENT_TAG)]
-    return sorted(found, key=lambda segment: (segment.time, segment.id))
+    segments = [_parse_segment(*row) for row in snapshots_with_tag(rows, SEGMENT_TAG)]
+    return sorted(segments, key=lambda segment: (segment.time, segment.id))
 
 
 def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segment:
@@ -122,7 +122,7 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
         raise ValueError(f"invalid domain and server: {source[:80]!r}")
     # Version 0.1.0 split a range wherever numbers had no log events. A tag such as 1-5+9-9 is therefore read as the
     # single range from 1 to 9.
-    spans = [_parse_span(each) for each in tags.get("numbers", "").split("+") if each]
+    spans = [_parse_span(span) for span in tags.get("numbers", "").split("+") if span]
     until, since = (
         datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
     )
@@ -146,21 +146,21 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
 
 
 def _parse_span(text: str) -> Span:
-    found = _SPAN.fullmatch(text)
-    if not found or int(found[1]) > int(found[2]):
+    match = _SPAN.fullmatch(text)
+    if not match or int(match[1]) > int(match[2]):
         raise ValueError(f"invalid range of numbers: {text[:80]!r}")
-    return int(found[1]), int(found[2])
+    return int(match[1]), int(match[2])
 
 
 def missing_spans(segments: Iterable[Segment], after: int, through: int) -> list[Span]:
     """List the ranges of numbers from ``after + 1`` to ``through`` that no segment covers."""
-    found = []
+    spans = []
     at = after
     for first, last in [*sorted(segment.span for segment in segments if segment.span), (through + 1, through + 1)]:
         if at < min(first - 1, through):
-            found.append((at + 1, min(first - 1, through)))
+            spans.append((at + 1, min(first - 1, through)))
         at = max(at, last)
-    return found
+    return spans
 
 
 def superseded_segments(segments: Sequence[Segment]) -> list[Segment]:
@@ -192,12 +192,12 @@ def read_index(text: bytes, seconds: Span = (0, 1 << 33)) -> Index:
         text: Lines of ``FIRST LAST NUMBER``.
         seconds: The seconds to keep.
     """
-    found: dict[int, Span] = {}
+    spans: dict[int, Span] = {}
     for entry in _INDEX_LINE.finditer(text):
         first, last, number = map(int, entry.groups())
-        known = found.get(number, (first, last))
-        found[number] = min(first, known[0]), max(last, known[1])
-    clipped = {number: (max(first, seconds[0]), min(last, seconds[1])) for number, (first, last) in found.items()}
+        known = spans.get(number, (first, last))
+        spans[number] = min(first, known[0]), max(last, known[1])
+    clipped = {number: (max(first, seconds[0]), min(last, seconds[1])) for number, (first, last) in spans.items()}
     return {number: (first, last) for number, (first, last) in sorted(clipped.items()) if first <= last}
 
 

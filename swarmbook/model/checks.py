@@ -113,7 +113,10 @@ def _all_equal(group: Sequence[Check]) -> bool:
 def _merge_values(group: Sequence[Check]) -> Check:
     wanted = group[0].wanted if len({check.wanted for check in group}) == 1 else "varies by host"
     ordered = sorted(group, key=lambda check: natural_sort_key(check.host))
-    values = (c.seen if c.seen == c.host else f"{c.host}: {title_of('value', c.seen)}" for c in ordered)
+    values = (
+        check.seen if check.seen == check.host else f"{check.host}: {title_of('value', check.seen)}"
+        for check in ordered
+    )
     return replace(group[0], wanted=wanted, seen=", ".join(values))
 
 
@@ -212,11 +215,17 @@ class CheckTable(Table):
         self.checks = list(checks)
         self._next = next
         columns = ["host", "check", "wanted", "seen", "result"]
-        super().__init__(columns, [[c.host, c.name, c.wanted, c.seen, "ok" if c.ok else "FAILED"] for c in self.checks])
+        super().__init__(
+            columns,
+            [
+                [check.host, check.name, check.wanted, check.seen, "ok" if check.ok else "FAILED"]
+                for check in self.checks
+            ],
+        )
 
     def to_text(self, width: int = 0) -> str:
         """Render the checks with their display titles. ``columns`` and ``rows`` keep the stable IDs instead."""
-        rows = ([c.host, *c.displayed(), "ok" if c.ok else "FAILED"] for c in self.checks)
+        rows = ([check.host, *check.displayed(), "ok" if check.ok else "FAILED"] for check in self.checks)
         return Table(["host", "check", "expected", "actual", "result"], rows).to_text(width)
 
     def to_html(self) -> Markup:
@@ -249,7 +258,9 @@ class CheckTable(Table):
             CheckFailed: The error lists the failed checks, and has the code of the first failed check that sets one.
         """
         if self.failed:
-            seen = "\n".join("{}: {}: expected {}, actual {}".format(c.host, *c.displayed()) for c in self.failed[:20])
+            seen = "\n".join(
+                "{}: {}: expected {}, actual {}".format(check.host, *check.displayed()) for check in self.failed[:20]
+            )
             count = (
                 f"{len(self.failed)} of {format_count(len(self.checks), 'check')} failed"
                 if len(self.checks) > 1
@@ -257,10 +268,10 @@ class CheckTable(Table):
             )
             raise CheckFailed(
                 count,
-                where=", ".join(dict.fromkeys(c.host for c in self.failed)),
+                where=", ".join(dict.fromkeys(check.host for check in self.failed)),
                 seen=mask(seen),
                 next=self._next or next,
-                code=min((c.code for c in self.failed), key=lambda code: code is Code.CHECK_FAILED),
+                code=min((check.code for check in self.failed), key=lambda code: code is Code.CHECK_FAILED),
             )
 
 

@@ -25,7 +25,7 @@ def _defines_step(node: ast.AST) -> bool:
     if isinstance(node, ast.ClassDef):
         return any(_dotted_name(base).partition("[")[0] == "Step" for base in node.bases)
     return isinstance(node, ast.FunctionDef) and any(
-        _dotted_name(each).startswith("look(") for each in node.decorator_list
+        _dotted_name(decorator).startswith("look(") for decorator in node.decorator_list
     )
 
 

@@ -14,7 +14,7 @@ def highest_seqno(gtids: str, domain: int) -> int:
         >>> highest_seqno("7-7-12,9-9-1", 7), highest_seqno("7-7-12", 8)
         (12, 0)
     """
-    return max((int(count) for each, count in _GTID.findall(gtids) if int(each) == domain), default=0)
+    return max((int(count) for gtid_domain, count in _GTID.findall(gtids) if int(gtid_domain) == domain), default=0)
 
 
 def replicated_gtids(gtids: str, source: str) -> str:
@@ -32,8 +32,8 @@ def replicated_gtids(gtids: str, source: str) -> str:
         source: The domain and server ID of the cluster's own transactions.
     """
     domain, _, server = source.partition("-")
-    found = sorted(_GTID.finditer(gtids), key=lambda each: int(each[2]))
-    highest = {each[1]: each[0] for each in found if each[1] != domain and each[0].split("-")[1] != server}
+    matches = sorted(_GTID.finditer(gtids), key=lambda each: int(each[2]))
+    highest = {match[1]: match[0] for match in matches if match[1] != domain and match[0].split("-")[1] != server}
     return ",".join(sorted(highest.values()))
 
 
@@ -44,4 +44,4 @@ def gtids_ahead_of(gtids: str, known: str) -> str:
         >>> gtids_ahead_of("8-8-2,9-9-4", "8-8-2,9-9-3")
         '9-9-4'
     """
-    return ",".join(each[0] for each in _GTID.finditer(gtids) if int(each[2]) > highest_seqno(known, int(each[1])))
+    return ",".join(match[0] for match in _GTID.finditer(gtids) if int(match[2]) > highest_seqno(known, int(match[1])))

@@ -78,20 +78,20 @@ def notebook_path(name: str, root: Path | None = None) -> Path:
     """
     root = root or home()
     if name.isdigit() and name not in PHASES:
-        found = sorted((root / "notebooks").glob(f"{name}_*.ipynb")) if USER_NOTEBOOK_NUMBER.fullmatch(name) else []
-        if len(found) == 1:
-            return found[0]
-        if found:
+        paths = sorted((root / "notebooks").glob(f"{name}_*.ipynb")) if USER_NOTEBOOK_NUMBER.fullmatch(name) else []
+        if len(paths) == 1:
+            return paths[0]
+        if paths:
             advice = "give each notebook its own number"
         elif (root / "notebooks").is_dir():
             advice = "to create a notebook: swarmbook new NAME"
         else:
             advice = _CHANGE_DIRECTORY_HINT
         raise UsageError(
-            f"several notebooks have the number {name}" if found else f"there is no notebook with the number {name}",
+            f"several notebooks have the number {name}" if paths else f"there is no notebook with the number {name}",
             where=str(root / "notebooks"),
             wanted="a built-in notebook, or one file named NUMBER_NAME.ipynb with a number from 40 to 89",
-            seen=", ".join(path.name for path in found),
+            seen=", ".join(path.name for path in paths),
             next=advice,
             code=Code.NOTEBOOK_INVALID,
         )
@@ -166,7 +166,7 @@ class UserNotebook:
         self.is_plain = not any("open_book(" in source for _, source, _ in sources)
         self.kernel = str(kernel.get("name", ""))
         self.language = str(kernel.get("language", "python"))
-        self.cells = [self._parse_cell(*each) for each in sources]
+        self.cells = [self._parse_cell(*source) for source in sources]
         #: The Python files beside the notebook that it imports, directly or through each other.
         self.modules: list[Path] = []
         opened = self.is_plain

@@ -78,12 +78,12 @@ def parse_target(text: str) -> RecoveryTarget:
     """
     if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # do not parse a date, such as 2026-11-28, as a GTID
         raise ValueError("a date needs a time of day")
-    if found := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
-        source, number, history = found.groups("")[-3:]
+    if match := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
+        source, number, history = match.groups("")[-3:]
         return RecoveryTarget(None, source, int(number), history)
-    if not (found := re.fullmatch(_TIME, text)):
+    if not (match := re.fullmatch(_TIME, text)):
         raise ValueError(f"neither a time nor a GTID: {text[:80]!r}")
-    *parts, sign, hours, minutes = found.groups("0")
+    *parts, sign, hours, minutes = match.groups("0")
     year, month, day, hour, minute, second = map(int, parts)
     zone = timezone(timedelta(hours=int(hours), minutes=int(minutes)) * (-1 if sign == "-" else 1))
     try:
@@ -273,7 +273,7 @@ def plan_restore(
     if covering:
         return _plan_to_indexed_time(at, coverages, covering, index_of)
     before = [base for base in snapshots if base.complete and base.owner == owner and base.completed_at <= at]
-    coverage = next((each for each in coverages if before and each.base is before[-1]), None)
+    coverage = next((candidate for candidate in coverages if before and candidate.base is before[-1]), None)
     if coverage is None:
         obstacle = Obstacle.NO_GTID if before else Obstacle.NO_BACKUP
         earliest = coverages[0].earliest if coverages else ""
@@ -284,7 +284,10 @@ def plan_restore(
     if any(segment.since and segment.since <= at and segment.history == coverage.base.history for segment in owned):
         return Refusal(
             Obstacle.UNRECORDED,
-            replace(coverage, segments=tuple(p for p in coverage.segments if p.until and p.until < at)).latest,
+            replace(
+                coverage,
+                segments=tuple(segment for segment in coverage.segments if segment.until and segment.until < at),
+            ).latest,
         )
     plan = coverage.plan_restore_to(min(ends))
     return replace(plan, before=at) if isinstance(plan, RestorePlan) else plan
@@ -320,7 +323,11 @@ def _plan_to_indexed_time(
 
 
 def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> RestorePlan | Refusal:
-    own = [each for each in coverages if each.source == target.source and each.base.history.startswith(target.history)]
+    own = [
+        candidate
+        for candidate in coverages
+        if candidate.source == target.source and candidate.base.history.startswith(target.history)
+    ]
     if not own:
         return Refusal(Obstacle.UNKNOWN, coverages[-1].latest if coverages else "")
     usable = [coverage for coverage in own if coverage.number <= target.number]
@@ -329,7 +336,11 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     by_base = {coverage.base: coverage for coverage in usable}
     usable = [by_base[base] for base in in_commit_order(list(by_base))]
     plan = usable[-1].plan_restore_to(target.number)
-    others = [each for each in usable if each.base.history != usable[-1].base.history and target.number <= each.last]
+    others = [
+        candidate
+        for candidate in usable
+        if candidate.base.history != usable[-1].base.history and target.number <= candidate.last
+    ]
     if isinstance(plan, Refusal) and others:
         return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.history[:8])))
     return plan

@@ -90,10 +90,14 @@ class PlannedStep:
         changes_now = [change for change in changes if change.action not in WAITS]
         planned = Counter(change for change in expected if change.host not in loose)
         actual = Counter(change for change in changes_now if change.host not in loose)
-        extra = [c for c in changes_now if c.host in loose and (c.host, c.action, c.word) not in kinds]
+        extra = [
+            change
+            for change in changes_now
+            if change.host in loose and (change.host, change.action, change.word) not in kinds
+        ]
         # A planned image transfer may be absent. Several steps can plan to send the same image, and only the first of
         # them sends it.
-        missing = tuple(c for c in (planned - actual).elements() if c.action is not Action.IMAGES)
+        missing = tuple(change for change in (planned - actual).elements() if change.action is not Action.IMAGES)
         return Mismatch((*extra, *(actual - planned).elements()), missing)
 
 
@@ -181,11 +185,11 @@ class Plan:
 
     def changes_by_word(self) -> dict[Word, list[Change]]:
         """Return the changes that need approval, by confirmation word."""
-        found: dict[Word, list[Change]] = {}
+        groups: dict[Word, list[Change]] = {}
         for _, change in self.changes:
             if change.word is not None:
-                found.setdefault(change.word, []).append(change)
-        return found
+                groups.setdefault(change.word, []).append(change)
+        return groups
 
     def canonical(self) -> bytes:
         """Encode the plan in its canonical form."""
@@ -243,21 +247,21 @@ class Plan:
             if self.partial:
                 return Mismatch()
             planned = PlannedStep(phase, step)
-        found = planned.compare(changes)
+        mismatch = planned.compare(changes)
         if not self.partial:
-            return found
+            return mismatch
         # An approval is an upper bound, so a step may change fewer items than were approved. For example, after an
         # interrupted destroy, a stopping container may still exist when the next destroy is approved, and be gone when
         # that destroy runs.
         unapproved = []
-        for change in found.extra:
+        for change in mismatch.extra:
             if not any(change.is_part_of(approved) for approved in planned.changes):
                 unapproved.append(change)
         return Mismatch(tuple(unapproved))
 
     def step(self, phase: str, name: str) -> PlannedStep | None:
         """Return the plan's entry for a step, or None."""
-        return next((s for s in self.steps if (s.phase, s.step) == (phase, name)), None)
+        return next((step for step in self.steps if (step.phase, step.step) == (phase, name)), None)
 
 
 def _step_to_json(step: PlannedStep) -> dict[str, Any]:
@@ -330,12 +334,14 @@ def read_plan(path: Path) -> Plan:
             parameters=data["parameters"],
             notebooks=data["notebooks"],
             steps=steps,
-            costs=tuple(Cost(**c) for c in data["costs"]),
+            costs=tuple(Cost(**cost) for cost in data["costs"]),
             swarmbook=data["swarmbook"],
             partial=data["partial"],
             reviews={
-                name: Review(dict(r["values"]), list(map(int, r["unknown_cells"])), list(map(str, r["source"])))
-                for name, r in data.get("reviews", {}).items()
+                name: Review(
+                    dict(review["values"]), list(map(int, review["unknown_cells"])), list(map(str, review["source"]))
+                )
+                for name, review in data.get("reviews", {}).items()
             },
             sequence=tuple(data.get("sequence", ())),
         )

@@ -23,15 +23,15 @@ def titles() -> dict[Section, dict[str, str]]:
 
 @functools.cache
 def _patterns(section: Section) -> list[tuple[re.Pattern[str], str]]:
-    found = []
+    patterns = []
     for key, title in titles()[section].items():
         pattern, *rest = PLACEHOLDER.split(key)
         if rest:
             pattern = re.escape(pattern)
             for name, dots, text in zip(rest[::3], rest[1::3], rest[2::3]):
                 pattern += f"(?P<{name}>{'.+' if dots else '[^ ]+'}){re.escape(text)}"
-            found.append((re.compile(pattern), title))
-    return found
+            patterns.append((re.compile(pattern), title))
+    return patterns
 
 
 def title_of(section: Section, id: str) -> str:

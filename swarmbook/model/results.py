@@ -303,7 +303,7 @@ class RunResult:
         if unknown_effects_flag(steps):
             text += "; cells with unknown effects ran"
         text += "".join(f"; warning: {step.warning}" for step in steps if step.warning)
-        for ended in (c for c in self.chapters if c.reached and c.status != states.COMPLETED):
+        for ended in (chapter for chapter in self.chapters if chapter.reached and chapter.status != states.COMPLETED):
             error = ended.error or {}
             first = error.get("evalue", "").partition("\n")[0]
             text += f"; {ended.number} {ended.name} {ended.status}: {error.get('ename', '')}: {first}"

@@ -34,9 +34,9 @@ class Component:
         Raises:
             ValueError: The text is not a package URL, or has no version.
         """
-        if not (found := _PURL.fullmatch(purl)):
+        if not (match := _PURL.fullmatch(purl)):
             raise ValueError(f"not a package URL with a version: {purl[:200]}")
-        return cls(purl, unquote(found["name"]), unquote(found["version"]))
+        return cls(purl, unquote(match["name"]), unquote(match["version"]))
 
     @classmethod
     def python(cls, name: str, version: str) -> Component:
@@ -64,8 +64,14 @@ class Subject:
 def cyclonedx(subject: Subject, components: Iterable[Component]) -> dict[str, Any]:
     """Build the bill of materials of a subject from its components, which may be in any order."""
     listed = [
-        {"type": "library", "bom-ref": c.purl, "name": c.name, "version": c.version, "purl": c.purl}
-        for c in sorted(set(components))
+        {
+            "type": "library",
+            "bom-ref": component.purl,
+            "name": component.name,
+            "version": component.version,
+            "purl": component.purl,
+        }
+        for component in sorted(set(components))
     ]
     about: dict[str, Any] = {
         "type": subject.kind,
@@ -75,7 +81,9 @@ def cyclonedx(subject: Subject, components: Iterable[Component]) -> dict[str, An
     }
     if subject.sha256:
         about["hashes"] = [{"alg": "SHA-256", "content": subject.sha256}]
-    if properties := [{"name": f"swarmbook:{k}", "value": v} for k, v in sorted(subject.properties.items()) if v]:
+    if properties := [
+        {"name": f"swarmbook:{key}", "value": value} for key, value in sorted(subject.properties.items()) if value
+    ]:
         about["properties"] = properties
     body = {"metadata": {"component": about}, "components": listed}
     digest = hashlib.sha256(json.dumps(body, sort_keys=True).encode()).digest()

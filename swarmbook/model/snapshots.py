@@ -132,11 +132,11 @@ def read_snapshots(rows: Any) -> list[Snapshot]:
     Raises:
         ValueError: The data is not a list of snapshots.
     """
-    found: list[Snapshot] = []
+    snapshots: list[Snapshot] = []
     for tag in (LEGACY_BACKUP_TAG, BACKUP_TAG):
-        found += [_parse_snapshot(*row) for row in snapshots_with_tag(rows, tag)]
-    markers = {backup.token: backup for backup in found if backup.token and backup.complete}
-    backups = [backup for backup in found if not (backup.token and backup.complete)]
+        snapshots += [_parse_snapshot(*row) for row in snapshots_with_tag(rows, tag)]
+    markers = {backup.token: backup for backup in snapshots if backup.token and backup.complete}
+    backups = [backup for backup in snapshots if not (backup.token and backup.complete)]
     for at, backup in enumerate(backups):
         if marker := markers.pop(backup.token, None):
             backups[at] = replace(marker, id=backup.id, time=backup.time, marker=marker.id)
@@ -160,7 +160,7 @@ def snapshots_with_tag(rows: Any, tag: str) -> Iterator[tuple[str, datetime, Map
         name = str(row["id"])
         if not _ID.fullmatch(name):
             raise ValueError(f"invalid snapshot ID: {name[:80]!r}")
-        tags = dict(str(each)[:_MAX_TAG_LENGTH].split("=", 1) for each in row["tags"] if "=" in str(each))
+        tags = dict(str(entry)[:_MAX_TAG_LENGTH].split("=", 1) for entry in row["tags"] if "=" in str(entry))
         yield name, _parse_time(str(row["time"])), {key: sanitize_text(value) for key, value in tags.items()}
 
 
@@ -186,10 +186,10 @@ def _parse_snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Sna
 
 def _parse_time(text: str) -> datetime:
     """Parse a restic timestamp, which has nanoseconds and its creator's UTC offset."""
-    found = _TIME.fullmatch(text)
-    if not found:
+    match = _TIME.fullmatch(text)
+    if not match:
         raise ValueError(f"invalid time: {text[:80]!r}")
-    *parts, fraction, sign, hours, minutes = found.groups()
+    *parts, fraction, sign, hours, minutes = match.groups()
     offset = timedelta(hours=int(hours or 0), minutes=int(minutes or 0)) * (-1 if sign == "-" else 1)
     year, month, day, hour, minute, second = map(int, parts)
     local = datetime(year, month, day, hour, minute, second, int((fraction or "0").ljust(6, "0")), timezone(offset))

@@ -93,29 +93,29 @@ class StepOutput:
 
 def read_outputs(outputs: Iterable[Mapping[str, Any]]) -> StepOutput:
     """Parse and combine the step data in a cell's outputs. A cell without any gives an empty result."""
-    found = []
+    steps = []
     for output in outputs:
         data = (output.get("data") or {}).get(STEP_MIME)
         if isinstance(data, Mapping):
-            found.append(StepOutput.from_json(data))
-    if len(found) == 1:
-        return found[0]
+            steps.append(StepOutput.from_json(data))
+    if len(steps) == 1:
+        return steps[0]
     changes: list[RecordedChange] = []
     checks: list[Check] = []
     commands: list[Command] = []
-    for step in found:
+    for step in steps:
         changes += step.changes
         checks += step.checks
         commands += step.commands
     return StepOutput(
-        summary=" ".join(step.summary for step in found if step.summary),
-        counts=sum((step.counts for step in found), Counts()),
+        summary=" ".join(step.summary for step in steps if step.summary),
+        counts=sum((step.counts for step in steps), Counts()),
         changes=tuple(changes),
         checks=tuple(checks),
         commands=tuple(commands),
-        seconds=sum(step.seconds for step in found),
-        looked=bool(found) and all(step.looked for step in found),
-        stopped=any(step.stopped for step in found),
+        seconds=sum(step.seconds for step in steps),
+        looked=bool(steps) and all(step.looked for step in steps),
+        stopped=any(step.stopped for step in steps),
     )
 
 

@@ -39,8 +39,8 @@ class Networks:
             ['', '10.9.0.0/24', '10.7.0.53']
         """
         own = IPv4Network(subnet)
-        overlapping = (each for each in self.attached if IPv4Network(each, strict=False).overlaps(own))
-        contained = (each for each in self.remote if IPv4Network(each, strict=False).subnet_of(own))
+        overlapping = (network for network in self.attached if IPv4Network(network, strict=False).overlaps(own))
+        contained = (network for network in self.remote if IPv4Network(network, strict=False).subnet_of(own))
         return next(overlapping, "") or next(contained, "")
 
 

@@ -102,10 +102,10 @@ def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     """
     for key in ("nodes", "galera_nodes", "wipe_disks"):
         names: list[str] = getattr(p, key)
-        for duplicate in sorted({n for n in names if names.count(n) > 1}):
+        for duplicate in sorted({name for name in names if names.count(name) > 1}):
             yield Mistake(0, key, f"{duplicate} is listed twice", "list each node once")
     for key in ("galera_nodes", "wipe_disks"):
-        for node in [n for n in getattr(p, key) if n not in p.nodes and "nodes" not in invalid]:
+        for node in [name for name in getattr(p, key) if name not in p.nodes and "nodes" not in invalid]:
             yield Mistake(0, key, f"{node} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
     if p.consul_version and p.consul_source == "debian":
         yield Mistake(
@@ -163,7 +163,7 @@ def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     if p.without:  # allow an even number of managers while nodes are skipped
         pass
     elif p.swarm_managers not in (1, 3, 5, 7):
-        lower = max(n for n in (1, 3, 5, 7) if n <= max(p.swarm_managers, 1))
+        lower = max(count for count in (1, 3, 5, 7) if count <= max(p.swarm_managers, 1))
         yield Mistake(
             0,
             "swarm_managers",
@@ -171,7 +171,7 @@ def cross_checks(p: Params, invalid: set[str]) -> Iterator[Mistake]:
             f"use {lower}" + (f" or {lower + 2}" if lower < 7 else ""),
         )
     elif p.swarm_managers > len(set(p.nodes)) and "nodes" not in invalid:
-        fitting = max(n for n in (1, 3, 5, 7) if n <= max(len(set(p.nodes)), 1))
+        fitting = max(count for count in (1, 3, 5, 7) if count <= max(len(set(p.nodes)), 1))
         yield Mistake(
             0,
             "swarm_managers",
@@ -424,7 +424,7 @@ def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
     monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter")
     for node in [name for name in dict.fromkeys(p.nodes) if name in monitoring_services and "nodes" not in invalid]:
         yield Mistake(0, "nodes", f"{node} is reserved for a monitoring service", "rename the node")
-    if p.mariadb_cluster_name.endswith(tuple(f"-{each}" for each in (*roles, "endpoint", "watch"))):
+    if p.mariadb_cluster_name.endswith(tuple(f"-{suffix}" for suffix in (*roles, "endpoint", "watch"))):
         yield Mistake(
             0,
             "mariadb_cluster_name",
@@ -482,25 +482,25 @@ def _check_hosts(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         entries: list[str] = getattr(p, key)
         names = [entry.partition("=")[0] for entry in entries]
         addresses = [entry.partition("=")[2] for entry in entries]
-        for duplicate in sorted({n for n in names if names.count(n) > 1}):
+        for duplicate in sorted({name for name in names if names.count(name) > 1}):
             yield Mistake(0, key, f"{duplicate} is listed twice", "use one entry for each node")
         for duplicate in sorted({end for end in addresses if addresses.count(end) > 1}):
             yield Mistake(
                 0,
                 key,
-                f"{' and '.join(n for n, end in zip(names, addresses) if end == duplicate)} are both {duplicate}",
+                f"{' and '.join(name for name, end in zip(names, addresses) if end == duplicate)} are both {duplicate}",
                 "use a separate host for each node",
             )
         if "nodes" not in invalid:
-            for node in [n for n in names if n not in (*p.nodes, *p.without)]:
+            for node in [name for name in names if name not in (*p.nodes, *p.without)]:
                 yield Mistake(0, key, f"{node} is not in nodes ({', '.join(p.nodes)})", "use a name from nodes")
-            missing = [n for n in p.nodes if n not in names]
+            missing = [name for name in p.nodes if name not in names]
             if key == "hosts" and missing and "hosts" not in invalid:
                 yield Mistake(
                     0,
                     key,
                     f"no host for {', '.join(missing)}",
-                    f"add {', '.join(f'{n}=USER@ADDRESS' for n in missing)}, or remove the name from nodes",
+                    f"add {', '.join(f'{name}=USER@ADDRESS' for name in missing)}, or remove the name from nodes",
                 )
     for entry in p.private_addresses:
         try:

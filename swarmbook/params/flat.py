@@ -74,8 +74,8 @@ def read_flat_yaml(text: str) -> tuple[dict[str, Any], dict[str, int], list[Mist
 def _invisible_character(text: str, last: int) -> list[Mistake]:
     """Find the tab or no-break space that explains a syntax error. PyYAML may report the error on a later line."""
     for number, line in reversed(list(enumerate(text.split("\n")[:last], 1))):
-        if found := re.search("[\t\xa0]", re.sub(r"""#.*|"[^"]*"|'[^']*'""", "", line)):
-            what = f"YAML does not accept a {'no-break space' if found[0] == chr(0xA0) else 'tab'} here"
+        if match := re.search("[\t\xa0]", re.sub(r"""#.*|"[^"]*"|'[^']*'""", "", line)):
+            what = f"YAML does not accept a {'no-break space' if match[0] == chr(0xA0) else 'tab'} here"
             return [Mistake(number, "(file)", what, "replace it with ordinary spaces")]
     return []
 

@@ -77,10 +77,10 @@ def load_params(
     names = references(notebook)
     own = [read_user_notebook(name) for name in names if name not in PHASES]
     only_own = bool(own) and len(own) == len(names)
-    only_plain = only_own and all(each.is_plain for each in own)
+    only_plain = only_own and all(notebook.is_plain for notebook in own)
     values, lines, mistakes = read_flat_yaml(text)
     overrides, override_mistakes = parse_overrides(
-        given, lambda name: only_plain and any(uses_parameter(n, name) for n in own)
+        given, lambda name: only_plain and any(uses_parameter(notebook, name) for notebook in own)
     )
     mistakes += override_mistakes
     # Refuse an empty file, because it may have been truncated by accident.
@@ -99,8 +99,10 @@ def load_params(
     else:
         params, more = _validate_all(values, names, overrides)
     mistakes += [
-        replace(m, key=f"{OVERRIDE_OPTION} {m.key}") if m.key in overrides else replace(m, line=lines.get(m.key, 1))
-        for m in more
+        replace(mistake, key=f"{OVERRIDE_OPTION} {mistake.key}")
+        if mistake.key in overrides
+        else replace(mistake, line=lines.get(mistake.key, 1))
+        for mistake in more
     ]
     _raise_for_mistakes(mistakes, str(path or "the command line"))
     assert params is not None
@@ -178,13 +180,13 @@ def _validate_user_notebook_run(
     default = Params.model_fields["cluster"].default
     fallback = default if has_file and is_provisioned(default) and not lists_hosts else runs_folder_name(notebooks[0])
     built = is_provisioned(cluster := values.get("cluster", fallback))
-    if built and lists_hosts and not all(each.is_plain for each in notebooks):
+    if built and lists_hosts and not all(notebook.is_plain for notebook in notebooks):
         fix = f"give these hosts a name of their own, such as {OVERRIDE_OPTION} cluster=web"
         return None, [Mistake(0, "hosts", f"the cluster {cluster} has its own nodes", fix)]
     if hosts and not built and is_valid_built_in("hosts", hosts):
         values["hosts"] = hosts
         values.setdefault("nodes", list(dict.fromkeys(entry.partition("=")[0] for entry in hosts)))
-    return _validate_all(values, [each.reference for each in notebooks], texts, cluster)
+    return _validate_all(values, [notebook.reference for notebook in notebooks], texts, cluster)
 
 
 def changed_in(phase: str, namespace: Mapping[str, Any]) -> dict[str, Any]:
@@ -243,7 +245,9 @@ def params_from_record(
         ParameterError: This version of swarmbook does not accept the values.
     """
     given = {
-        k: v for k, v in values.items() if k not in RETIRED_PARAMETERS and (k == "cluster" or not is_default(k, v))
+        key: value
+        for key, value in values.items()
+        if key not in RETIRED_PARAMETERS and (key == "cluster" or not is_default(key, value))
     }
     params, mistakes = _validate_all(given, notebooks, cluster=cluster)
     _raise_for_mistakes(mistakes, source)
@@ -303,9 +307,9 @@ def _validate_all(
     only_plain = only_own and all(read_user_notebook(name).is_plain for name in names)
     unknown = values.keys() - Params.model_fields.keys() - RETIRED_PARAMETERS.keys()
     unchecked = {
-        k: v
-        for k, v in values.items()
-        if k in unknown and (k.startswith(NOTEBOOK_KEY_PREFIX) or (only_plain and k.isidentifier()))
+        key: value
+        for key, value in values.items()
+        if key in unknown and (key.startswith(NOTEBOOK_KEY_PREFIX) or (only_plain and key.isidentifier()))
     }
     unknown -= unchecked.keys()
     declared = declared_parameters(names, unknown) if unknown else {}
@@ -333,7 +337,9 @@ def _validate_all(
 def _raise_for_mistakes(mistakes: list[Mistake], source: str) -> None:
     if not mistakes:
         return
-    listing = join_truncated([f"{_location(m)}: {m.what}\n    fix: {m.fix}" for m in sorted(mistakes)])
+    listing = join_truncated(
+        [f"{_location(mistake)}: {mistake.what}\n    fix: {mistake.fix}" for mistake in sorted(mistakes)]
+    )
     raise ParameterError(
         f"{format_count(len(mistakes), 'mistake')} in the parameters; nothing was changed",
         where=source,
@@ -366,11 +372,11 @@ def _validate_built_in(
             params = Params.model_validate(valid)
         except ValidationError:
             return None, mistakes
-    reported = {m.key for m in mistakes}
+    reported = {mistake.key for mistake in mistakes}
     mistakes += [
-        m
-        for m in CROSS_CHECKS.load()(params, reported | (Params.model_fields.keys() - set(names)))
-        if m.key not in reported and m.key in names
+        mistake
+        for mistake in CROSS_CHECKS.load()(params, reported | (Params.model_fields.keys() - set(names)))
+        if mistake.key not in reported and mistake.key in names
     ]
     return (None if mistakes else params), mistakes
 

@@ -58,7 +58,12 @@ def host_names(params: Params) -> list[str]:
 def declared_cluster(notebooks: Sequence[UserNotebook]) -> str:
     """Return the default of ``cluster`` in the first runbook that declares one; empty if none does."""
     return next(
-        (n.parameters["cluster"].default for n in notebooks if not n.is_plain and "cluster" in n.parameters), ""
+        (
+            notebook.parameters["cluster"].default
+            for notebook in notebooks
+            if not notebook.is_plain and "cluster" in notebook.parameters
+        ),
+        "",
     )
 
 
@@ -77,10 +82,10 @@ def with_host_names(hosts: Any) -> Any:
     """
 
     def named(entry: Any) -> Any:
-        found = re.fullmatch(r"(?:[^=@]+@)?([^=]+?)(?::(\d+))?", entry) if isinstance(entry, str) else None
-        if found is None:
+        match = re.fullmatch(r"(?:[^=@]+@)?([^=]+?)(?::(\d+))?", entry) if isinstance(entry, str) else None
+        if match is None:
             return entry
-        name = suggest_node_name(found[1])
-        return f"{name[:26]}-{found[2]}={entry}" if found[2] else f"{name}={entry}"
+        name = suggest_node_name(match[1])
+        return f"{name[:26]}-{match[2]}={entry}" if match[2] else f"{name}={entry}"
 
     return [named(entry) for entry in hosts] if isinstance(hosts, list) else hosts

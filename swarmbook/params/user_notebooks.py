@@ -88,20 +88,26 @@ def stored_values(params: Params, notebooks: Sequence[UserNotebook], *, defaults
                 values.setdefault(NOTEBOOK_KEY_PREFIX + name, values[name])
     if defaults:
         return values
-    return {k: v for k, v in values.items() if (k in given if k == "cluster" else not is_default(k, v))}
+    return {
+        key: value
+        for key, value in values.items()
+        if (key in given if key == "cluster" else not is_default(key, value))
+    }
 
 
 def notebook_values(notebook: UserNotebook, stored: Mapping[str, Any], cluster: str) -> dict[str, Any]:
     """Return the values to inject into a notebook. ``stored`` is the result of :func:`stored_values`."""
-    values = {k: v for k, v in stored.items() if k in notebook.parameters and not is_default(k, v)}
-    values |= {k.removeprefix(NOTEBOOK_KEY_PREFIX): v for k, v in stored.items() if k not in Params.model_fields}
+    values = {key: value for key, value in stored.items() if key in notebook.parameters and not is_default(key, value)}
+    values |= {
+        key.removeprefix(NOTEBOOK_KEY_PREFIX): value for key, value in stored.items() if key not in Params.model_fields
+    }
     # A plain notebook also gets values that it does not declare, as it would under papermill.
     if notebook.is_plain:
         return values
     return {
-        k: v
-        for k, v in (values | {"cluster": cluster, "confirm": stored.get("confirm", "")}).items()
-        if k in notebook.parameters
+        key: value
+        for key, value in (values | {"cluster": cluster, "confirm": stored.get("confirm", "")}).items()
+        if key in notebook.parameters
     }
 
 
@@ -143,19 +149,19 @@ def declared_parameters(references: Iterable[str], needed: Collection[str]) -> d
     Raises:
         UsageError: A name in ``needed`` was not found, and one of the notebooks could not be parsed.
     """
-    found: dict[str, DeclaredParameter] = {}
+    parameters: dict[str, DeclaredParameter] = {}
     broken = None
     for reference in (
         *(str(path) for path in numbered_notebooks()),
-        *(each for each in references if each not in PHASES),
+        *(name for name in references if name not in PHASES),
     ):
         try:
-            found |= read_user_notebook(reference).parameters
+            parameters |= read_user_notebook(reference).parameters
         except UsageError as error:
             broken = error
-    if broken is not None and not found.keys() >= set(needed):
+    if broken is not None and not parameters.keys() >= set(needed):
         raise broken
-    return found
+    return parameters
 
 
 def declared_parameter_errors(

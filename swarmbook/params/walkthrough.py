@@ -131,7 +131,7 @@ def _assignments(tokens: list[str], variables: dict[str, str | list[str]], line:
                 raise LookupError(_NOT_A_SETTING)
         elif not match[2] and rest and rest[0] == "(":
             rest.popleft()
-            assigned[match[1]] = [_expand(each, known, line) for each in iter(rest.popleft, ")")]
+            assigned[match[1]] = [_expand(token, known, line) for token in iter(rest.popleft, ")")]
         else:
             assigned[match[1]] = _expand(match[2], known, line)
     return assigned

@@ -62,7 +62,7 @@ def signatures_of(file: Path, plan: Plan, signers: Sequence[Path]) -> list[tuple
         UsageError: An approval is for a different plan.
     """
     approvals = []
-    for path in sorted(each for each in file.parent.iterdir() if each.name.startswith(f"{file.name}.approval-")):
+    for path in sorted(path for path in file.parent.iterdir() if path.name.startswith(f"{file.name}.approval-")):
         try:
             approvals.append((path, verify(plan.canonical(), path, signers, namespace=APPROVAL_NAMESPACE)))
         except BadSignature as error:

@@ -82,7 +82,11 @@ def audit_all(
     reports = [audit(run, root, named, cluster=cluster, second_approver=second_approver) for run in runs]
     chains = {run.name: read_intact_chain(run) for run in runs}
     for at, report in enumerate(reports):
-        successors = [r for r in reports[at + 1 :] if r.exit_code == 0 and _previous_run(chains, r) == runs[at].name]
+        successors = [
+            later
+            for later in reports[at + 1 :]
+            if later.exit_code == 0 and _previous_run(chains, later) == runs[at].name
+        ]
         if report.code == Code.RECORD_UNFINISHED and successors and _was_extended(chains, runs[at].name, successors[0]):
             finding = f"{report.finding}; lines were appended after {Path(successors[0].folder).name} started"
             reports[at] = replace(report, finding=finding)

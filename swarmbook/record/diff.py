@@ -102,7 +102,7 @@ class Comparison:
         counts = {}
         for kind, by_state in self.counts.items():
             counts[kind] = {state.value: number for state, number in by_state.items()}
-        differences = [{**asdict(d), "state": d.state.value} for d in self.differences]
+        differences = [{**asdict(difference), "state": difference.state.value} for difference in self.differences]
         return {"before": self.before, "after": self.after, "counts": counts, "differences": differences}
 
     def describe_counts(self, kind: str) -> str:
@@ -112,8 +112,18 @@ class Comparison:
     def to_text(self) -> str:
         """Render a table of the differences, followed by the counts."""
         columns = ["", "state", "where", "name", self.before, self.after]
-        shown = (d.displayed() for d in self.differences)
-        rows = [[d.kind, d.state, d.where, d.name, _shorten(d.before), _shorten(d.after)] for d in shown]
+        shown = (difference.displayed() for difference in self.differences)
+        rows = [
+            [
+                difference.kind,
+                difference.state,
+                difference.where,
+                difference.name,
+                _shorten(difference.before),
+                _shorten(difference.after),
+            ]
+            for difference in shown
+        ]
         lines = [Table(columns, rows).to_text(), ""] if rows else []
         return "\n".join([*lines, *(f"{kind}s: {self.describe_counts(kind)}" for kind in self.counts)])
 
@@ -147,7 +157,9 @@ def compare(before: Record, after: Record, numbers: Collection[str] | None = Non
     for kind, (old, new) in pairs.items():
         is_check = kind == "check"
         states = Counter(
-            dict.fromkeys((s for s in ChangeKind if is_check or s not in (ChangeKind.FIXED, ChangeKind.BROKE)), 0)
+            dict.fromkeys(
+                (kind for kind in ChangeKind if is_check or kind not in (ChangeKind.FIXED, ChangeKind.BROKE)), 0
+            )
         )
         for key in _sorted_keys(new, old):
             state = _change_kind(old.get(key), new.get(key))

@@ -171,13 +171,13 @@ class RunRecorder:
     def run_began(self, chapters: Sequence[NotebookJob], parameters: Mapping[str, Any]) -> None:
         sources = [
             {
-                "number": c.number,
-                "name": c.name,
-                "notebook": c.notebook,
-                "sha256": _file_hash(c.path),
-                **self._copy_modules(c),
+                "number": chapter.number,
+                "name": chapter.name,
+                "notebook": chapter.notebook,
+                "sha256": _file_hash(chapter.path),
+                **self._copy_modules(chapter),
             }
-            for c in chapters
+            for chapter in chapters
         ]
         root = self.cluster.root if self.cluster else Path.cwd()
         self._cluster_existed = self.cluster is not None and self.cluster.exists()

@@ -172,8 +172,8 @@ def _audited_entry(folder: Path, order_problem: str, root: Path, signers: str | 
 
 
 def _personal_signer(report: Report) -> str:
-    found = re.match(r"by (.+?), SHA256:", report.signature)
-    return found[1] if found and not found[1].startswith(CLUSTER_PRINCIPAL_PREFIX) else ""
+    match = re.match(r"by (.+?), SHA256:", report.signature)
+    return match[1] if match and not match[1].startswith(CLUSTER_PRINCIPAL_PREFIX) else ""
 
 
 def _approvers(folder: Path, when: datetime, signers: Sequence[Path]) -> Iterator[str]:

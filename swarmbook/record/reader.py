@@ -228,7 +228,7 @@ class _RecordBuilder:
             addresses=self._addresses,
             materials=tuple(self._materials.values()),
             reason=str(run.get("reason") or ""),
-            paths={str(c["number"]): str(c["path"]) for c in chapters if c.get("path")},
+            paths={str(chapter["number"]): str(chapter["path"]) for chapter in chapters if chapter.get("path")},
             checks_only=bool(run.get("checks_only")),
         )
 
@@ -335,7 +335,7 @@ class _RecordBuilder:
                 what=what,
                 detail=detail,
                 code=code,
-                lines=tuple(str(t) for t in event.get("lines") or ()),
+                lines=tuple(str(line) for line in event.get("lines") or ()),
             )
         )
 
@@ -371,14 +371,14 @@ def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
     failed = {failure.number for failure in record.failures}
     failures = [
         Failure(
-            number=c.number,
-            what=c.error.get("ename", "Error"),
-            detail=c.error.get("evalue", ""),
-            code=c.error.get("code", ""),
-            lines=c.lines,
+            number=check.number,
+            what=check.error.get("ename", "Error"),
+            detail=check.error.get("evalue", ""),
+            code=check.error.get("code", ""),
+            lines=check.lines,
         )
-        for c in reported
-        if c.error and c.number not in failed
+        for check in reported
+        if check.error and check.number not in failed
     ]
     ended = record.exit_code is not None
     return replace(

@@ -95,7 +95,9 @@ def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> ResumableR
         parameters=record.parameters,
         chapters=tuple(record.paths.get(chapter.number, chapter.number) for chapter in record.chapters),
         completed=frozenset(
-            record.paths.get(c.number, c.number) for c in record.chapters if c.status == states.COMPLETED
+            record.paths.get(chapter.number, chapter.number)
+            for chapter in record.chapters
+            if chapter.status == states.COMPLETED
         ),
         checks_only=record.checks_only,
     )

@@ -23,15 +23,21 @@ def describe_inputs(plan: Plan) -> str:
     for review in plan.reviews.values():
         shown.update(name for name in review.values if NOTEBOOK_KEY_PREFIX + name not in plan.parameters)
     given = {
-        k: v
-        for k, v in plan.parameters.items()
-        if not (is_default(k, v) or k in shown or k.startswith(NOTEBOOK_KEY_PREFIX))
+        key: value
+        for key, value in plan.parameters.items()
+        if not (is_default(key, value) or key in shown or key.startswith(NOTEBOOK_KEY_PREFIX))
     }
     if given:
-        lines += ["Parameters that differ from the defaults:", *(f"    {k} = {v!r}" for k, v in sorted(given.items()))]
+        lines += [
+            "Parameters that differ from the defaults:",
+            *(f"    {key} = {value!r}" for key, value in sorted(given.items())),
+        ]
     for name, review in plan.reviews.items():
         if review.values:
-            lines += [f"Parameters of {name}:", *(f"    {k} = {v}" for k, v in sorted(review.values.items()))]
+            lines += [
+                f"Parameters of {name}:",
+                *(f"    {key} = {value}" for key, value in sorted(review.values.items())),
+            ]
         if review.unknown_cells:
             lines.append(
                 f"Cells of {name} that will run with unknown effects: {', '.join(map(str, review.unknown_cells))}"

@@ -50,7 +50,9 @@ def _reached_notebooks(folder: Path) -> set[str]:
     """Return the numbers of the notebooks that a run reached. For speed, read only its summary."""
     try:
         summary = json.loads((folder / SUMMARY).read_text("utf-8"))
-        return {str(c["number"]) for c in summary["chapters"] if c["status"] not in NOT_STARTED_STATES}
+        return {
+            str(chapter["number"]) for chapter in summary["chapters"] if chapter["status"] not in NOT_STARTED_STATES
+        }
     except (OSError, ValueError, LookupError, TypeError):
         return set()
 
@@ -58,7 +60,7 @@ def _reached_notebooks(folder: Path) -> set[str]:
 def create_run_folder(parent: Path) -> Path:
     """Create the folder for a new run in a cluster's runs directory."""
     stamp = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H-%M-%SZ")
-    for suffix in ("", *(f"-{n}" for n in range(2, 100))):
+    for suffix in ("", *(f"-{number}" for number in range(2, 100))):
         folder = parent / f"{stamp}{suffix}"
         try:
             folder.mkdir(parents=True)

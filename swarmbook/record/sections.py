@@ -45,7 +45,7 @@ _CHANGE_SYMBOLS = {ChangeKind.FIXED: "✔ ", ChangeKind.BROKE: "✘ "}
 def summary_section(record: Record, signature: str) -> Markup:
     """Render the verdict, the failures and the key figures. ``signature`` describes the signature's status."""
     kind, sign, words = status_style(record.status, record.steps)
-    ended = next((c for c in record.reached if c.status != states.COMPLETED), None)
+    ended = next((chapter for chapter in record.reached if chapter.status != states.COMPLETED), None)
     where = f" in {ended.number} {ended.name}" if ended and record.status != states.COMPLETED else ""
     parts: list[object] = [tag("b", f"{sign} {words}{where}")]
     if record.note:
@@ -65,8 +65,8 @@ def summary_section(record: Record, signature: str) -> Markup:
 
 def _authorization(record: Record) -> str:
     """Describe who started the run and why, whether it had a plan, and who approved it."""
-    signers = ", ".join(each.by for each in record.approvals if each.how == "signature")
-    confirmers = ", ".join(dict.fromkeys(each.by for each in record.approvals if each.how != "signature"))
+    signers = ", ".join(approval.by for approval in record.approvals if approval.how == "signature")
+    confirmers = ", ".join(dict.fromkeys(approval.by for approval in record.approvals if approval.how != "signature"))
     plan = record.plan
     sentences = [f"Run by {record.operator or 'an unrecorded user'}."]
     if record.reason:
@@ -128,13 +128,19 @@ def comparison_section(record: Record, before: Record | None) -> Markup:
     both = {chapter.number for chapter in record.reached} & {chapter.number for chapter in before.reached}
     comparison = compare(before, record, both)
     changed = [
-        d for d in comparison.differences if d.kind == "check" and d.state not in (ChangeKind.NEW, ChangeKind.GONE)
+        difference
+        for difference in comparison.differences
+        if difference.kind == "check" and difference.state not in (ChangeKind.NEW, ChangeKind.GONE)
     ]
-    flipped = [d for d in changed if d.state is not ChangeKind.CHANGED]
+    flipped = [difference for difference in changed if difference.state is not ChangeKind.CHANGED]
     # Treat a check as a measurement, such as free space, if its value changed but it still passes or still fails.
-    measured = [d for d in changed if d.state is ChangeKind.CHANGED]
+    measured = [difference for difference in changed if difference.state is ChangeKind.CHANGED]
     # Different notebooks declare different parameters, so compare only those that both runs have.
-    changed_parameters = [d for d in comparison.differences if d.kind == "parameter" and d.state is ChangeKind.CHANGED]
+    changed_parameters = [
+        difference
+        for difference in comparison.differences
+        if difference.kind == "parameter" and difference.state is ChangeKind.CHANGED
+    ]
     name = before.folder.name
     link = tag("a", name, href=f"../{name}/report.html") if (before.folder / "report.html").exists() else name
     earlier = f" ({before.status}, {format_duration(before.seconds)}, {count_changes(before.steps)}): "
@@ -164,17 +170,17 @@ def _changed_checks(differences: Sequence[Difference]) -> Markup:
         groups.setdefault(replace(difference.displayed(), host=""), []).append(difference.host)
     rows = [
         (
-            "bad" if d.state is ChangeKind.BROKE else "",
+            "bad" if difference.state is ChangeKind.BROKE else "",
             (
-                f"{d.chapter} {d.step}",
+                f"{difference.chapter} {difference.step}",
                 format_hosts(hosts),
-                d.name,
-                code(d.before),
-                code(d.after),
-                f"{_CHANGE_SYMBOLS.get(d.state, '')}{d.state}",
+                difference.name,
+                code(difference.before),
+                code(difference.after),
+                f"{_CHANGE_SYMBOLS.get(difference.state, '')}{difference.state}",
             ),
         )
-        for d, hosts in list(groups.items())[:_MAX_COMPARISON_ROWS]
+        for difference, hosts in list(groups.items())[:_MAX_COMPARISON_ROWS]
     ]
     left = muted(f"{len(groups) - len(rows)} more rows are not shown.") if len(groups) > len(rows) else ""
     return join_markup((table(("step", "hosts", "check", "before", "after", "state"), rows) if rows else "", left))
@@ -200,14 +206,14 @@ def approval_section(record: Record) -> Markup:
             (
                 "",
                 (
-                    a.time[:19],
-                    a.by,
-                    tag("span", a.word, class_="mark"),
-                    code(_shorten_method(a.how)),
-                    join_markup(a.what, tag("br")),
+                    approval.time[:19],
+                    approval.by,
+                    tag("span", approval.word, class_="mark"),
+                    code(_shorten_method(approval.how)),
+                    join_markup(approval.what, tag("br")),
                 ),
             )
-            for a in record.approvals
+            for approval in record.approvals
         ]
         parts += [tag("h3", "Approved"), table(("time", "user", "confirmation", "method", "changes"), rows)]
     if record.plan is None and any(step.planned for step in record.steps):
@@ -392,7 +398,7 @@ def record_section(record: Record, signature: str) -> Markup:
     ):
         if values:
             parts.append(collapsible(title, format_count(len(values), noun), value_table(values), printed=True))
-    files = sorted(p for p in record.folder.rglob("*") if p.is_file() and not p.name.startswith("."))
+    files = sorted(path for path in record.folder.rglob("*") if path.is_file() and not path.name.startswith("."))
     rows = []
     for path in files:
         name = path.relative_to(record.folder).as_posix()

@@ -33,5 +33,5 @@ def as_html(commands: Iterable[Command], picture: str = "") -> Markup:
     if not ran:
         return Markup()
     hosts = _by_host(ran)
-    head = f"{format_count(len(ran), 'command')} on {format_count(len(hosts), 'host')}, {sum(c.seconds for c in ran):.1f} s in total"
+    head = f"{format_count(len(ran), 'command')} on {format_count(len(hosts), 'host')}, {sum(command.seconds for command in ran):.1f} s in total"
     return tag("details", tag("summary", head), Markup(picture), tag("pre", as_script(ran)))

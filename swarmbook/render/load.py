@@ -54,7 +54,7 @@ def draw_load(
     """
     begin = columns[0][0] if columns else 0.0
     end = max(columns[-1][0] + wide if columns else 1.0, begin + 1.0)
-    max_rate = _round_up(max((each for _, each, _, _ in columns), default=0.0))
+    max_rate = _round_up(max((rate for _, rate, _, _ in columns), default=0.0))
 
     def x_of(moment: float) -> float:
         return _PLOT_LEFT + _PLOT_WIDTH * (min(max(moment, begin), end) - begin) / (end - begin)
@@ -191,7 +191,7 @@ def _latency_y(seconds: float) -> float:
 def _round_up(value: float) -> float:
     """Round a value up to the next of 10, 20, 50, 100 and so on."""
     step = 10.0 ** max(1, math.floor(math.log10(value)) if value > 0 else 1)
-    return next((step * each for each in (1, 2, 5, 10) if step * each >= value), step * 10)
+    return next((step * factor for factor in (1, 2, 5, 10) if step * factor >= value), step * 10)
 
 
 def _summary(

@@ -182,7 +182,14 @@ class Execution:
                 if (copy := self.output_files.get(name)) is not None:
                     copy.write(text)
                     copy.flush()
-                last = next((o for o in reversed(cell.outputs) if o.output_type == "stream" and o.name == name), None)
+                last = next(
+                    (
+                        output
+                        for output in reversed(cell.outputs)
+                        if output.output_type == "stream" and output.name == name
+                    ),
+                    None,
+                )
                 if last is not None:
                     last.text = mask(last.text + text)
                 else:
@@ -362,7 +369,7 @@ class Execution:
             task.result()
             return COMPLETED
         except CellExecutionError as error:
-            first = next((o for o in cell.outputs if o.output_type == "error"), None)
+            first = next((output for output in cell.outputs if output.output_type == "error"), None)
             self.exited = first is not None and first.ename == "SystemExit" and first.evalue in ("", "0")
             if self.exited and self.allow_exit:
                 return COMPLETED

@@ -58,7 +58,11 @@ def _append_to_failed_cell(path: Path, lines: Sequence[str]) -> None:
     nb = nbformat.reads(path.read_text("utf-8"), as_version=4)
     ended = (states.COMPLETED, states.NOT_RUN, states.PENDING)
     cell = next(
-        (c for c in nb.cells if c.cell_type == "code" and c.metadata.get("papermill", {}).get("status") not in ended),
+        (
+            cell
+            for cell in nb.cells
+            if cell.cell_type == "code" and cell.metadata.get("papermill", {}).get("status") not in ended
+        ),
         None,
     )
     if cell is None:  # the notebook failed before its first cell

@@ -67,10 +67,10 @@ def _exit_code(pid: int) -> int | None:
 
     The kernel stays a zombie until this process exits, so that its PID is not reused while the runner may signal it.
     """
-    found = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
-    if found is None:
+    exit_info = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    if exit_info is None:
         return None
-    return found.si_status if found.si_code == os.CLD_EXITED else -found.si_status
+    return exit_info.si_status if exit_info.si_code == os.CLD_EXITED else -exit_info.si_status
 
 
 def _serve_until_forked(preload: bool) -> dict[str, Any]:

@@ -116,8 +116,13 @@ def hook_summary(result: RunResult, cluster: str, command: str) -> dict[str, Any
         "changes": result.changes,
         **unknown_effects_flag(result.steps),
         "chapters": [
-            {"number": c.number, "name": c.name, "status": c.status, "error": dict(c.error) if c.error else None}
-            for c in result.chapters
+            {
+                "number": chapter.number,
+                "name": chapter.name,
+                "status": chapter.status,
+                "error": dict(chapter.error) if chapter.error else None,
+            }
+            for chapter in result.chapters
         ],
         "failed_checks": failed,
     }

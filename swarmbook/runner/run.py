@@ -159,7 +159,9 @@ def run_notebooks(
         watch_cluster_folder(cluster)
     evidence = evidence if evidence is not None else RunRecorder(folder)
     began = time.monotonic()
-    records = [NotebookRecord(c.number, c.name, states.PENDING, notebook=c.notebook) for c in chapters]
+    records = [
+        NotebookRecord(chapter.number, chapter.name, states.PENDING, notebook=chapter.notebook) for chapter in chapters
+    ]
     status = states.COMPLETED
     exit_code = 0
     register()
@@ -173,7 +175,7 @@ def run_notebooks(
             chapters=tuple(records),
         )
 
-    warm_up = None if all(c.own and c.own.is_plain for c in chapters) else WARM_UP_SCRIPT
+    warm_up = None if all(chapter.own and chapter.own.is_plain for chapter in chapters) else WARM_UP_SCRIPT
     with StopSignals() as stop:
         with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up) as pool:
             if chapters:
@@ -181,7 +183,8 @@ def run_notebooks(
             evidence.run_began(chapters, _recorded_parameters(chapters))
             evidence.record_plan(plan, approvals)
             console.run_started(
-                [(c.number, c.name) for c in chapters], sum(count_steps(c.path, c.own) for c in chapters)
+                [(chapter.number, chapter.name) for chapter in chapters],
+                sum(count_steps(chapter.path, chapter.own) for chapter in chapters),
             )
             for index, chapter in enumerate(chapters):
                 if stop.requested:
@@ -221,7 +224,9 @@ def run_notebooks(
                     status != states.COMPLETED and not (continue_on_failure and not login_failed)
                 ):
                     break
-        records = [replace(r, status=states.NOT_RUN) if r.status == states.PENDING else r for r in records]
+        records = [
+            replace(record, status=states.NOT_RUN) if record.status == states.PENDING else record for record in records
+        ]
         ended = result(status)
         seal_run(ended, evidence, console)
     return ended

@@ -166,7 +166,7 @@ def _read_config_file(file: Path, entry: HostConfig, *, active: bool, never: boo
 def _store_setting(entry: HostConfig, key: str, arguments: list[str], where: str, unknown: str) -> None:
     """Store a setting, unless an earlier line has set it."""
     several = key in ("identityfile", "certificatefile")
-    proxied = key in _PROXY_KEYWORDS and any(each in entry.settings for each in _PROXY_KEYWORDS)
+    proxied = key in _PROXY_KEYWORDS and any(keyword in entry.settings for keyword in _PROXY_KEYWORDS)
     if not several and (key in entry.settings or proxied):
         return
     if unknown:
@@ -190,7 +190,7 @@ def _host_line_matches(entry: HostConfig, patterns: list[str], where: str) -> bo
     if (
         matched
         and not entry.matched_by
-        and any(each != "*" and _matches_patterns(entry.name, [each]) for each in patterns)
+        and any(pattern != "*" and _matches_patterns(entry.name, [pattern]) for pattern in patterns)
     ):
         entry.matched_by = where
     return matched
@@ -205,8 +205,8 @@ def _matches_patterns(text: str, patterns: list[str]) -> bool:
             return text == pattern
         return fnmatch.fnmatchcase(text, pattern.replace("[", "[[]"))
 
-    return any(matches(each) for each in patterns if each[:1] != "!") and not any(
-        matches(each[1:]) for each in patterns if each[:1] == "!"
+    return any(matches(pattern) for pattern in patterns if pattern[:1] != "!") and not any(
+        matches(pattern[1:]) for pattern in patterns if pattern[:1] == "!"
     )
 
 

@@ -213,7 +213,7 @@ def _validated(setting: Setting | None, pattern: re.Pattern[str], what: str) -> 
 
 def _check_certificates(entry: HostConfig, files: Iterable[Setting], fill: Callable[[Setting], str]) -> None:
     for setting in entry.settings.get("certificatefile", ()):
-        expected = [f"{each.value}-cert.pub" for each in files]
+        expected = [f"{setting.value}-cert.pub" for setting in files]
         if setting.value != "none" and os.path.expanduser(fill(setting)) not in expected:
             raise config_error(
                 "an SSH certificate must be stored next to its key",
@@ -294,7 +294,7 @@ def keys_to_try(route: Route, name: str) -> list[Identity]:
     unusable: list[str] = []
     problem: WorldError | None = None
     try:
-        agent_keys = [each.public for each in list_agent_keys(route.agent)] if route.agent else []
+        agent_keys = [key.public for key in list_agent_keys(route.agent)] if route.agent else []
     except WorldError as error:
         agent_keys = []
         problem = error
