@@ -201,5 +201,11 @@ def history(
 
     from swarmbook.record.history import Entry, read_history
 
-    entries = read_history(home(), load_target(params)[0].cluster if params else "", since, until, allowed_signers)
+    entries = read_history(
+        home(),
+        cluster=load_target(params)[0].cluster if params else "",
+        since=since,
+        until=until,
+        signers=allowed_signers,
+    )
     return pandas.DataFrame(map(vars, entries), columns=[field.name for field in fields(Entry)])

@@ -219,7 +219,7 @@ def plan_to_apply(
     cluster = Cluster(stored.cluster)
     shown = loaded.reviews.items()
     if loaded.cluster != cluster.name or any(
-        r != build_review(read_user_notebook(notebook), loaded.parameters, cluster) for notebook, r in shown
+        review != build_review(read_user_notebook(notebook), loaded.parameters, cluster) for notebook, review in shown
     ):
         raise UsageError(
             "the code or values that the plan shows differ from those that would run",

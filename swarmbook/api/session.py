@@ -108,7 +108,10 @@ class Session:
 
         if not self.on_change or outcome_changed(result.folder):
             self._show_result(cluster, result)
-            for line in call_hooks(hooks, result, self.params.cluster, self.command, self.params.wait_timeout):
+            messages = call_hooks(
+                hooks, result, cluster=self.params.cluster, command=self.command, timeout_s=self.params.wait_timeout
+            )
+            for line in messages:
                 say(line, err=True)
         return Run(result.folder, result.exit_code)
 

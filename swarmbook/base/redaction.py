@@ -27,7 +27,7 @@ _PUBLIC_KEY_PREFIX = b"\xa1\x44\x03\x42\x00\x04"
 # registered.
 _JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
 _PARTIAL_JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{0,60}(?:-[0-9a-z]{0,29})?")
-_JOIN_TOKEN_PREFIX = "SWMTKN-1-"
+_JOIN_TOKEN_PREFIX = "SWMTKN-1-"  # noqa: S105 - a public prefix
 _JOIN_TOKEN_LENGTH = 101
 
 

@@ -255,11 +255,10 @@ class Look:
             findings: Any = self.work(book)
         if hasattr(findings, "itertuples"):  # convert a pandas DataFrame to a Table
             findings = Table([str(column) for column in findings.columns], findings.itertuples(index=False))
-        table = (
-            findings
-            if isinstance(findings, Table)
-            else CheckTable(_require_list_of(Check, findings, self.work.__name__))
-        )
+        if isinstance(findings, Table):
+            table = findings
+        else:
+            table = CheckTable(_require_list_of(Check, findings, self.work.__name__))
         return execution.result((), table, self.hosts(book), looked=True, traces=self.traces, said=self.sentence)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:

@@ -32,8 +32,8 @@ _SYSTEM_FOLDERS = (
     "/run",
     "/sbin",
     "/sys",
-    "/tmp",
-    "/usr",  # noqa: S108
+    "/tmp",  # noqa: S108
+    "/usr",
     "/var/cache",
     "/var/lib/containerd",
     "/var/lib/docker",

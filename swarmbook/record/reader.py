@@ -93,7 +93,8 @@ def from_chain(folder: Path, chain: Chain) -> Record:
 
 
 def _read_run_folder(folder: Path) -> Record:
-    summary, events, broken, head = _read_json_object(folder / SUMMARY), *_read_events(folder / ledger.FILE)
+    summary = _read_json_object(folder / SUMMARY)
+    events, broken, head = _read_events(folder / ledger.FILE)
     if not summary and not events:
         raise UsageError(
             "this is not a run directory",

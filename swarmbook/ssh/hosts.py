@@ -355,7 +355,9 @@ class Host:
             login_error = cannot_run_commands_error if stage is LoginStage.NOTHING_RAN else sudo_error
             raise login_error(self.name, self.node.user, self.node.ssh, output)
         if not quiet:
-            self._transcript.record(self.name, command, output.exit, seconds, output.stderr or output.stdout)
+            self._transcript.record(
+                self.name, command, exit=output.exit, seconds=seconds, output=output.stderr or output.stdout
+            )
         if output.exit in (
             _NO_EXIT_STATUS,
             *_SIGNAL_EXITS,
