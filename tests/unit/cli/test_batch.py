@@ -99,8 +99,8 @@ def test_the_run_command_accepts_the_arguments_of_a_job(
 
     reached: list[Any] = []
 
-    def execute(self: Session, *rest: Any) -> None:
-        reached.append((self, rest))
+    def execute(self: Session, cluster: Any, **arguments: Any) -> None:
+        reached.append((self, arguments["plan"], arguments["approvals"]))
         raise SystemExit(0)
 
     monkeypatch.setattr(Session, "_execute", execute)
@@ -112,6 +112,6 @@ def test_the_run_command_accepts_the_arguments_of_a_job(
 
     monkeypatch.setattr(runner, "run_jobs", run)
     assert cli("shop.yaml", "free.yaml", "--yes")[0] == 0
-    (shop, (_, _, plan, approvals, _)), (free, (_, _, no_plan, no_approvals, _)) = reached
+    (shop, plan, approvals), (free, no_plan, no_approvals) = reached
     assert shop.params.cluster == "shop" and plan.partial and approvals[0].how.startswith("--approve sha256:")
     assert free.params.cluster == "free" and no_plan is None and no_approvals == []

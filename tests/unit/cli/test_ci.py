@@ -76,15 +76,15 @@ def test_the_digest_of_a_plan_approves_the_run(home: Path, root: Path, monkeypat
     monkeypatch.chdir(home)
     executions: list[Any] = []
 
-    def execute(self: Session, *rest: Any) -> None:
-        executions.append(rest)
+    def execute(self: Session, cluster: Any, **arguments: Any) -> None:
+        executions.append((arguments["plan"], arguments["approvals"]))
         raise SystemExit(0)
 
     monkeypatch.setattr(Session, "_execute", execute)
     run = CliRunner().invoke
     digest = run(main, ["plan", "shop.yaml"]).output.partition("digest ")[2].split()[0]
     assert run(main, ["run", "shop.yaml", "--approve", digest]).exit_code == 0
-    ((_, _, plan, approvals, _),) = executions
+    ((plan, approvals),) = executions
     assert plan.digest == digest and approvals[0].how == f"--approve {digest}"
     (home / "shop.yaml").write_text("cluster: shop\nnodes: [sw1, sw2]\nswarm_managers: 1\nlab_hourly_cost: 0.5\n")
     assert run(main, ["run", "shop.yaml", "--approve", digest]).exit_code == 2 and len(executions) == 1

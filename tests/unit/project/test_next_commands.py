@@ -88,6 +88,8 @@ def test_the_scan_finds_the_suggested_commands() -> None:
 )
 def test_a_suggested_command_is_valid(where: str, words: list[str]) -> None:
     command: click.Command = main
+    if words and any(words[0] in option.opts for option in main.params):  # a global flag, such as --debug
+        words = words[1:]
     while isinstance(command, click.Group):
         name, *words = words or [""]
         assert name in command.commands, f"{where}: swarmbook has no command {name!r}"

@@ -231,7 +231,9 @@ def test_a_truncated_upload_does_not_replace_the_file(
     host, target = fleet()["sw1"], tmp_path / "settings"
     target.write_text("before")
     cut = hosts.execute
-    monkeypatch.setattr(hosts, "execute", lambda *given: cut(*given[:4], [b"".join(given[4])[:-3]]))
+    monkeypatch.setattr(
+        hosts, "execute", lambda channel, sent, **options: cut(channel, sent=[b"".join(sent)[:-3]], **options)
+    )
     with raises(Code.COMMAND_FAILED, "sw1") as caught:
         host.put(str(target), "after, and whole")
     assert "truncated" in str(caught.value)
@@ -576,7 +578,7 @@ def test_a_secret_is_masked_before_output_is_cut(node: MakeNode, monkeypatch: py
         ),
     )
     text = f"{secret}{'x' * 1480}"
-    monkeypatch.setattr(hosts, "execute", lambda *_: Output(1, text, text))
+    monkeypatch.setattr(hosts, "execute", lambda channel, **options: Output(1, text, text))
     with pytest.raises(LoginRefused) as refused:
         host.run("false")
     assert "vvvvvv" not in str(refused.value)
