@@ -86,7 +86,7 @@ def require_trusted_run(folder: Path, root: Path, numbers: Iterable[str], cluste
             where=folder,
             reason=reason,
             code=Code.RECORD_NOT_VOUCHED,
-            next=_resume_advice(f"--resume {folder}", cluster),
+            next=_resume_advice(f"--resume {shell_quoted(folder)}", cluster),
         )
     return chain
 
@@ -111,7 +111,7 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
                 where=file,
                 reason=report.finding,
                 code=Code(report.code),
-                next=f"swarmbook audit {file.parent}",
+                next=f"swarmbook audit {shell_quoted(file.parent)}",
             )
         reason = report.finding
     elif signature.exists():
@@ -137,7 +137,7 @@ def require_trusted_plan(file: Path, plan: Plan, root: Path, *, given: bool, dig
     else:
         reason = "unsigned"
     if not given or _is_destructive(plan.notebooks):
-        next = f"review the plan (less {file}), then: swarmbook run --plan {file} --approve {plan.digest}"
+        next = f"review the plan (less {shell_quoted(file)}), then: swarmbook run --plan {shell_quoted(file)} --approve {plan.digest}"
         raise _not_trusted_error("the plan", where=file, reason=reason, code=Code.RECORD_NOT_VOUCHED, next=next)
 
 
