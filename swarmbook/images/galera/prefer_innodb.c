@@ -14,8 +14,41 @@
 /* Exported by the server. Their headers are not usable from C. */
 char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd);
 bool lacks_privilege(MYSQL_THD thd, unsigned long long privilege, bool no_errors) __asm__("_Z19check_global_accessP3THD11privilege_tb");
+void *find_variable(const char *name, size_t length) __asm__("_Z19intern_find_sys_varPKcm");
+void *session_value(void *variable, MYSQL_THD thd, void *base) __asm__("_ZNK7sys_var17session_value_ptrEP3THDPK25st_mysql_const_lex_string");
+/* Returns the client's character set, a structure that begins with the ID of its collation. */
+const unsigned int *client_collation(MYSQL_THD thd) __asm__("thd_charset");
 
 #define SET_USER_ACL (1ULL << 30)
+#define MODE_NO_BACKSLASH_ESCAPES (1ULL << 20)
+#define NO_PAD_COLLATION 1024
+
+static void *sql_mode;
+
+static int init(void *plugin)
+{
+  sql_mode = find_variable("sql_mode", strlen("sql_mode"));
+  return !sql_mode;
+}
+
+static int has_backslash_escapes(MYSQL_THD thd)
+{
+  return !(*(unsigned long long *) session_value(sql_mode, thd, NULL) & MODE_NO_BACKSLASH_ESCAPES);
+}
+
+static int has_ascii_trail_bytes(MYSQL_THD thd)
+{
+  switch (*client_collation(thd) & ~NO_PAD_COLLATION)
+  {
+  case 1: case 84:  /* big5 */
+  case 13: case 88: /* sjis */
+  case 28: case 87: /* gbk */
+  case 95: case 96: /* cp932 */
+    return 1;
+  default:
+    return 0;
+  }
+}
 
 static int may_set_definer(void *thd)
 {
@@ -36,7 +69,8 @@ static void notify(MYSQL_THD thd, unsigned int event_class, const void *data)
       wsrep_on(thd) && wsrep_thd_is_local(thd))
   {
     query q = {text + event->general_query_length, {database, database + event->database.length},
-               getenv("GALERA_UNREPLICATED"), MYSQL_VERSION_ID, may_set_definer, thd};
+               getenv("GALERA_UNREPLICATED"), MYSQL_VERSION_ID, may_set_definer, thd,
+               has_backslash_escapes(thd), has_ascii_trail_bytes(thd)};
     rewrite(&q, text);
   }
 }
@@ -46,6 +80,6 @@ static struct st_mysql_audit descriptor = {MYSQL_AUDIT_INTERFACE_VERSION, NULL, 
 maria_declare_plugin(prefer_innodb)
 {
   MYSQL_AUDIT_PLUGIN, &descriptor, "prefer_innodb", "swarmbook", "Replaces MyISAM and Aria with InnoDB, and removes foreign definers",
-  PLUGIN_LICENSE_BSD, NULL, NULL, 0x0101, NULL, NULL, "1.1", MariaDB_PLUGIN_MATURITY_STABLE
+  PLUGIN_LICENSE_BSD, init, NULL, 0x0102, NULL, NULL, "1.2", MariaDB_PLUGIN_MATURITY_STABLE
 }
 maria_declare_plugin_end;

@@ -21,6 +21,8 @@ typedef struct
   long version;             /* the server's version, such as 110809 */
   int (*may_set_definer)(void *session);
   void *session;
+  int backslash_escapes;    /* a backslash in a string is known to be an escape character */
+  int ascii_trail_bytes;    /* the second byte of a character may look like punctuation, as in Shift JIS */
 } query;
 
 static int is_digit(char c)
@@ -33,9 +35,10 @@ static int in_word(unsigned char c)
   return c > 127 || c == '_' || c == '$' || is_digit(c) || ((c | 32) >= 'a' && (c | 32) <= 'z');
 }
 
+/* A bracket quotes a name if sql_mode includes MSSQL, and is a syntax error otherwise. */
 static int is_quote(char c)
 {
-  return c == '\'' || c == '"' || c == '`';
+  return c == '\'' || c == '"' || c == '`' || c == '[';
 }
 
 static int starts(const char *p, const char *end, const char *text)
@@ -55,6 +58,27 @@ static char *executed_content(const query *q, char *comment)
   if (digits < 5) return content;
   /* MariaDB skips comments for its own later versions, and for MySQL 5.7 and later. */
   return version <= q->version && (version < 50700 || version > 99999 || mariadb_only) ? content + digits : NULL;
+}
+
+/* Returns the end of the quoted text that begins at `start`, or NULL if that end is not certain. */
+static char *end_of_quoted(const query *q, char *start)
+{
+  char quote = *start == '[' ? ']' : *start;
+  for (char *p = start + 1; (p = memchr(p, quote, q->end - p)); p++)
+  {
+    char *backslashes = p;
+    while (backslashes[-1] == '\\') backslashes--;
+    /* In some character sets, the first backslash would be the second byte of a character. */
+    if (backslashes < p && (unsigned char) backslashes[-1] > 127) return NULL;
+    if ((p - backslashes) % 2)
+    {
+      /* Other quotes may enclose a name, in which a backslash is an ordinary character. */
+      if (quote != '\'' || !q->backslash_escapes) return NULL;
+    }
+    else if (p + 1 < q->end && p[1] == quote) p++; /* a doubled quote stands for itself */
+    else return p + 1;
+  }
+  return NULL;
 }
 
 /* Returns the next word, quoted text or symbol. The token is empty at the end of the query. */
@@ -81,11 +105,9 @@ static token next(const query *q, char *p)
   }
   start = p++;
   if (is_quote(*start))
-    do
-    {
-      /* The meaning of a backslash before a quote depends on sql_mode and the character set. */
-      if (!(p = memchr(p, *start, end - p)) || p[-1] == '\\') return none;
-    } while (++p < end && *p == *start && p++); /* a doubled quote stands for itself */
+  {
+    if (!(p = end_of_quoted(q, start))) return none;
+  }
   else if (in_word(*start))
     while (p < end && in_word(*p)) p++;
   return (token) {start, p};
@@ -159,15 +181,40 @@ static char *remove_definer(const query *q, token keyword)
   return end;
 }
 
+/* Tells whether a quote in this text could instead be the second byte of a character. */
+static int has_ambiguous_quote(const char *p, const char *end)
+{
+  for (; p + 1 < end; p++)
+    if ((unsigned char) p[0] > 127 && (p[1] == '`' || p[1] == '[' || p[1] == ']')) return 1;
+  return 0;
+}
+
+/* Stops relying on the session's settings if a token may change them for the query's later statements. */
+static void track_settings(query *q, token t)
+{
+  token name = unquoted(t);
+  if (is(name, "sql_mode") || is(t, "EXECUTE") || is(t, "CALL")) q->backslash_escapes = 0;
+  if (is(name, "sjis") || is(name, "cp932") || is(name, "gbk") || is(name, "big5")) q->ascii_trail_bytes = 1;
+}
+
 static void rewrite(query *q, char *start)
 {
   enum { START, SETTINGS, VERB, TABLE, OTHER } state = START;
   int partitions = 0;
   long depth = 0;
   char *semicolon = start;
+  char *statement = start;
   for (token last = {q->end, q->end}, t = next(q, start); t.start < q->end; last = t, t = next(q, t.end))
   {
-    if (is(t, ";")) state = START, depth = partitions = 0;
+    track_settings(q, t);
+    if (is(t, ";"))
+    {
+      /* After an ambiguous quote, this semicolon may be inside a string. */
+      if (q->ascii_trail_bytes && has_ambiguous_quote(statement, t.start)) return;
+      statement = t.end;
+      state = START;
+      depth = partitions = 0;
+    }
     else if (state == START && is(t, "USE")) state = OTHER, q->database = unquoted(next(q, t.end));
     else if (state == START && is(t, "SET") && is(next(q, t.end), "STATEMENT")) state = SETTINGS;
     else if (state == SETTINGS && is(t, "FOR")) state = START;

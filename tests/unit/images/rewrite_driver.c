@@ -7,10 +7,10 @@ static int may_set_definer(void *privileged)
   return *(int *) privileged;
 }
 
-void rewrite_query(char *text, long length, int privileged)
+void rewrite_query(char *text, long length, int privileged, int backslash_escapes, int ascii_trail_bytes)
 {
   char database[] = "app";
-  query q = {text + length, {database, database + 3}, ",app.kept,", 110809, may_set_definer, &privileged};
+  query q = {text + length, {database, database + 3}, ",app.kept,", 110809, may_set_definer, &privileged, backslash_escapes, ascii_trail_bytes};
   rewrite(&q, text);
 }
 
@@ -18,7 +18,7 @@ static const char *fragments[] = {
   "CREATE ", "ALTER ", "TABLE ", "CREATE TABLE t ", "CREATE DEFINER=", "USE ", "IF ", "OR ", "ALGORITHM", "DEFINER", "CURRENT_USER",
   "ENGINE", "=", "MyISAM", "Aria", "ENGINE=Aria", "ROW_FORMAT", "FIXED", "TRANSACTIONAL", "0", "PARTITION ", "SELECT ", "mysql",
   "kept", "root", "@", ".", ";", "(", ")", "'", "\"", "`", "\\", "/*", "/*!", "/*M!", "*/", "*", "50017", "999999", "#", "-- ", "--",
-  "\n", " ", "\xe9",
+  "\n", " ", "\xe9", "[", "]", "sql_mode",
 };
 
 /* Prints the number of queries that were changed. Each query has its own allocation, so that the sanitizer sees any overrun. */
@@ -36,7 +36,7 @@ int main(int argc, char **argv)
     if (length && rand() % 4 == 0) original[rand() % length] = rand();
     if (length && rand() % 4 == 0) length = rand() % length;
     text = memcpy(malloc(length), original, length);
-    rewrite_query(text, length, 0);
+    rewrite_query(text, length, 0, round & 1, round & 2);
     for (size_t i = 0; i < length; i++)
       if (text[i] != original[i] && !strchr(" " NO_EFFECT, text[i])) abort();
     changed += memcmp(text, original, length) != 0;

@@ -22,10 +22,10 @@ def build(output, *options):
 def rewrite(tmp_path_factory):
     library = ctypes.CDLL(str(build(tmp_path_factory.mktemp("plugin") / "rewrite.so", "-O2", "-shared", "-fPIC")))
 
-    def call(query, privileged=False):
-        buffer = ctypes.create_string_buffer(data := query.encode(), len(data))
-        library.rewrite_query(buffer, ctypes.c_long(len(data)), privileged)
-        return buffer.raw.decode()
+    def call(query, privileged=False, escapes=False, encoding="utf-8"):
+        buffer = ctypes.create_string_buffer(data := query.encode(encoding), len(data))
+        library.rewrite_query(buffer, ctypes.c_long(len(data)), privileged, escapes, encoding == "sjis")
+        return buffer.raw.decode(encoding)
 
     return call
 
@@ -81,8 +81,38 @@ def test_a_privileged_session_keeps_its_definer(rewrite):
     assert rewrite(query, privileged=True) == query != rewrite(query)
 
 
+def test_a_statement_after_an_escaped_quote_is_rewritten(rewrite):
+    query = r"DO 'it\'s', '\\', '\\\''; CREATE DEFINER=root@localhost VIEW v AS SELECT 1"
+    assert rewrite(query, escapes=True).split() == query.replace("DEFINER=root@localhost", "").split()
+
+
+@pytest.mark.parametrize(
+    ("start", "session"),
+    [
+        ("INSERT INTO [o'x] VALUES (", {}),
+        ("INSERT INTO [o]]'x] VALUES (", {}),
+        ("INSERT INTO `チ'` VALUES (", {"encoding": "sjis"}),
+        ("INSERT INTO t VALUES ('表', ", {"encoding": "sjis", "escapes": True}),
+        ("SET NAMES cp932; INSERT INTO `チ'` VALUES (", {"encoding": "cp932"}),
+        (r"INSERT INTO t VALUES ('\', ", {}),
+        (r"SET @@sql_mode = NO_BACKSLASH_ESCAPES; INSERT INTO t VALUES ('\', ", {"escapes": True}),
+        (r"EXECUTE change_mode; INSERT INTO t VALUES ('\', ", {"escapes": True}),
+    ],
+)
+def test_row_data_is_unchanged_in_other_modes_and_character_sets(rewrite, start, session):
+    query = start + "'; CREATE TABLE a (i INT) ENGINE=MyISAM')"
+    assert rewrite(query, **session) == query
+
+
 BAIT = ["; CREATE TABLE t (a INT) ENGINE=MyISAM", ";CREATE DEFINER=root VIEW v", " ENGINE=Aria ", "é"]
 texts = st.lists(st.sampled_from([*BAIT, "'", '"', "`", "\\", "/*", "*/", "/*!", "#", "-- ", "\n", ")"])).map("".join)
+
+
+@given(texts, texts)
+def test_strings_with_backslash_escapes_never_change(rewrite, first, second):
+    escaped = (text.replace("\\", "\\\\").replace("'", "\\'") for text in (first, second))
+    query = "INSERT INTO t VALUES ('{}', '{}')".format(*escaped)
+    assert rewrite(query, escapes=True) == query
 
 
 @st.composite
