@@ -74,11 +74,18 @@ def differences(expected, actual, random_columns=frozenset()):
             yield name, "missing"
         elif name not in expected:
             yield name, "unexpected"
-        elif expected[name].definition != actual[name].definition:
-            lines = difflib.ndiff(expected[name].definition, actual[name].definition)
-            yield name, "definition: " + " ".join(line for line in lines if line[0] in "+-")
-        elif difference := _row_difference(expected[name], actual[name], random_columns):
+        elif difference := _table_difference(expected[name], actual[name], random_columns):
             yield name, difference
+
+
+def _table_difference(expected, actual, random_columns):
+    parts = []
+    if expected.columns == actual.columns:
+        parts.append(_row_difference(expected, actual, random_columns))
+    if expected.definition != actual.definition:
+        lines = difflib.ndiff(expected.definition, actual.definition)
+        parts.append("definition: " + " ".join(line for line in lines if line[0] in "+-"))
+    return "; ".join(filter(None, parts))
 
 
 def _comparable_rows(table, random_columns):
