@@ -65,6 +65,23 @@ def test_a_restored_copy_has_exact_values_and_no_foreign_keys_to_live_tables(lab
     assert root(lab, "SELECT @@max_allowed_packet") == limit
 
 
+def test_a_restored_copy_never_uses_a_live_sequence(lab):
+    root(
+        lab,
+        """CREATE DATABASE `my-shöp.com` COLLATE latin1_bin; USE `my-shöp.com`; CREATE SEQUENCE s NOCACHE;
+        CREATE TABLE `Order Details` (id INT PRIMARY KEY DEFAULT NEXTVAL(s), label TEXT DEFAULT CONCAT('it''s ', LASTVAL(s)),
+          plain TEXT DEFAULT 'nextval(`a`.`s`)') WITH SYSTEM VERSIONING;
+        INSERT INTO `Order Details` VALUES (), ()""",
+    )
+    lab.book("backup").expect(0)
+    root(lab, "DROP DATABASE `my-shöp.com`")
+    insert = "INSERT INTO `Order Details` VALUES () RETURNING id, label, plain, @@collation_database"
+    lab.book("restore", "--only", "my-shöp.com", "--into", "my-cöpy").expect(0)
+    assert root(lab, f"USE `my-cöpy`; {insert}").split("\t") == ["3", "it's 3", "nextval(`a`.`s`)", "latin1_bin"]
+    lab.book("restore", "--only", "my-shöp.com.Order Details", "--into", "one table").expect(0)
+    assert root(lab, f"USE `one table`; {insert}").split("\t")[:2] == ["0", "NULL"]
+
+
 def test_a_copy_that_differs_from_the_backup_is_not_reported_as_complete(lab):
     """February 30 can be stored only with ALLOW_INVALID_DATES. Loading it from a dump gives a zero date."""
     root(

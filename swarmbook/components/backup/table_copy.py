@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -50,6 +51,16 @@ _TABLE_DIGESTS_SQL = f"""FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name
   EXECUTE IMMEDIATE CONCAT('SELECT @name, ', @digest, ' FROM ', {_QUOTED_TABLE_NAME}, IF(t.kind = 'BASE TABLE', '', ' FOR SYSTEM_TIME ALL'));
 END FOR//"""  # noqa: S608 - constants
 
+# Lists each default that may use a sequence, with the start of a statement that changes the default.
+_SEQUENCE_DEFAULTS = f"""SELECT HEX(CONCAT('ALTER TABLE ', {QUOTED_IDENTIFIER.format("TABLE_NAME")},
+    ' ALTER COLUMN ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")})), HEX(COLUMN_DEFAULT), IS_NULLABLE
+  FROM information_schema.COLUMNS WHERE {_TABLE_FILTER} AND COLUMN_DEFAULT LIKE '%val(%'//"""  # noqa: S608 - constants
+_QUOTED_NAME = "`(?:[^`]|``)+`"
+#: Matches a sequence function as the server prints it. Strings and names match too, so that their contents are skipped.
+_SEQUENCE_CALL = re.compile(
+    rf"(?P<function>nextval|lastval|setval)\((?P<database>{_QUOTED_NAME})\.|{_QUOTED_NAME}|'(?:[^'\\]|\\.)*'"
+)
+
 
 @dataclass(frozen=True)
 class Database:
@@ -69,7 +80,7 @@ class Database:
 
     def query(self, sql: str, table: str = "") -> list[str]:
         """Run statements that end in ``//``, and return their rows."""
-        session = f"{SESSION_SETTINGS}, system_versioning_alter_history = KEEP, foreign_key_checks = 0, check_constraint_checks = 0"
+        session = f"{SESSION_SETTINGS}, sql_quote_show_create = 1, system_versioning_alter_history = KEEP, foreign_key_checks = 0, check_constraint_checks = 0"
         options = ["--batch", "--skip-column-names", "--default-character-set=utf8mb4", "--delimiter=//"]
         script = sh(
             "printf '%s' @{sql} | @!{client}",
@@ -81,6 +92,11 @@ class Database:
     def query_in_database(self, sql: str, table: str) -> list[str]:
         """Run statements in this database."""
         return self.query(f"USE `{self.name}`//\n{sql}", table)
+
+    def collation(self) -> str:
+        """Return the database's default collation."""
+        (name,) = self.query_in_database("SELECT @@collation_database//", "")
+        return name
 
     def tables(self) -> list[str]:
         """List the tables and sequences; empty if the database does not exist."""
@@ -96,16 +112,49 @@ def copy_tables(source: Database, target: Database, table: str) -> str:
     The source's tables are altered, so the source must be disposable.
     """
     source.query_in_database(_DROP_EXTERNAL_KEYS, table)
+    set_defaults = _detach_sequences(source, target, table)
     expected = set(source.query_in_database(_TABLE_DIGESTS_SQL, table))
     if problem := _transfer(source, target, table, "--no-data"):
         return problem
     source.query_in_database(_FLOATS_TO_DOUBLES, table)
     if problem := _transfer(source, target, table, "--no-create-info", "--complete-insert"):
         return problem
+    if set_defaults:
+        target.query_in_database(set_defaults, "")
     different = sorted(
         {row.rpartition("\t")[0] for row in expected ^ set(target.query_in_database(_TABLE_DIGESTS_SQL, ""))}
     )
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
+
+
+def _detach_sequences(source: Database, target: Database, table: str) -> str:
+    """Remove the source's defaults that use sequences. Return the statements that set them on the target.
+
+    Such a default names the sequence's database, so a copied table would use the live sequence. A default is not set
+    again if its sequence is not being copied.
+    """
+    detach = ""
+    attach = ""
+    for row in source.query_in_database(_SEQUENCE_DEFAULTS, table):
+        *encoded, nullable = row.split("\t")
+        alter, default = (bytes.fromhex(text).decode(errors="replace") for text in encoded)
+        databases = {call["database"] for call in _SEQUENCE_CALL.finditer(default) if call["function"]}
+        if not databases:
+            continue
+        # DROP DEFAULT would fail for an invisible column.
+        detach += f"{alter} SET DEFAULT {'NULL' if nullable == 'YES' else 0}//\n"
+        if not table and databases == {f"`{source.name}`"}:
+            attach += f"{alter} SET DEFAULT ({_with_sequences_in(target.name, default)})//\n"
+    if detach:
+        source.query_in_database(detach, table)
+    return attach
+
+
+def _with_sequences_in(database: str, expression: str) -> str:
+    def redirect(call: re.Match[str]) -> str:
+        return f"{call['function']}(`{database}`." if call["function"] else call[0]
+
+    return _SEQUENCE_CALL.sub(redirect, expression)
 
 
 def _transfer(source: Database, target: Database, table: str, *options: str) -> str:
@@ -125,7 +174,9 @@ def _transfer(source: Database, target: Database, table: str, *options: str) -> 
         reconnect=reconnect,
         container=source.container,
         dump=dump,
-        load=target.command("mariadb", f"--max-allowed-packet={_MAX_PACKET}", target.name),
+        load=target.command(
+            "mariadb", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4", target.name
+        ),
     )
     result = source.host.run(pipeline, check=False, timeout_s=source.timeout_s)
     complete = result.ok and _END_MARKER in result.stdout

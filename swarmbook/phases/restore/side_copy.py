@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
@@ -89,7 +90,7 @@ class RestoreCopy(Step[_CopyState, Params]):
             raise UsageError(
                 f"the database {_target_database(wanted)} already exists; nothing was changed",
                 where="restore_into",
-                next=f"choose a new name: swarmbook restore PARAMS --only {wanted.restore_only} --into NAME",
+                next=f"choose a new name: swarmbook restore PARAMS --only {shlex.quote(wanted.restore_only)} --into NAME",
             )
         require_free_space(
             {seen.node: seen.free - (2 * seen.replay_plan.size if seen.replay_plan else 0)}, seen.snapshot, {}
@@ -132,26 +133,41 @@ class RestoreCopy(Step[_CopyState, Params]):
 copy = RestoreCopy()
 
 
+def _find_source(host: Host, params: Params) -> tuple[Database, str]:
+    """Return the database and the table that ``restore_only`` names. The table is empty for a whole database.
+
+    Both names may contain dots, so each split is looked up in the backup, starting with the first dot.
+    """
+    parts = params.restore_only.split(".")
+    listings = []
+    for count in range(1, len(parts) + 1):
+        source = Database(host, f"{_CONTAINER}-source", LOGIN, ".".join(parts[:count]), params.backup_timeout)
+        table = ".".join(parts[count:])
+        present = source.tables()
+        if table in present or (present and count == len(parts)):
+            return source, table
+        if present or count == 1:
+            listings.append(f"tables in {source.name}: {', '.join(present[:20]) or 'none'}")
+    raise UsageError(
+        f"the backup has no table in {params.restore_only} at that point; nothing was changed",
+        seen="; ".join(listings),
+        next="correct the name, or find an earlier point: swarmbook find-statement PARAMS DROP",
+    )
+
+
 def _load(host: Host, params: Params, seen: _CopyState) -> None:
     """Copy the tables from the temporary server into the new database. Mark it as complete if the copies match."""
     into = _target_database(params)
-    database, _, table = params.restore_only.partition(".")
-    source = Database(host, f"{_CONTAINER}-source", LOGIN, database, params.backup_timeout)
+    source, table = _find_source(host, params)
     target = Database(host, seen.container, ("--user=root",), into, params.backup_timeout)
-    present = source.tables()
-    if not present or (table and table not in present):
-        raise UsageError(
-            f"the backup has no table in {params.restore_only} at that point; nothing was changed",
-            seen=f"tables in {database}: {', '.join(present[:20]) or 'none'}",
-            next="correct the name, or find an earlier point: swarmbook find-statement PARAMS DROP",
-        )
     replacing = "OR REPLACE " if seen.comment == _INCOMPLETE_COMMENT else ""
-    host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` COMMENT '{_INCOMPLETE_COMMENT}'"))
+    options = f"COLLATE {source.collation()} COMMENT '{_INCOMPLETE_COMMENT}'"
+    host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` {options}"))
     if problem := copy_tables(source, target, table):
         raise WorldError(
             f"the database {into} is incomplete; no other database was changed",
             where=host.name,
             seen=problem,
-            next=f"fix the cause; then: swarmbook restore PARAMS --only {params.restore_only} --into {into}",
+            next=f"fix the cause; then: swarmbook restore PARAMS --only {shlex.quote(params.restore_only)} --into {shlex.quote(into)}",
         )
     host.run(sql_command(seen.container, f"ALTER DATABASE `{into}` COMMENT '{_completion_comment(params, seen)}'"))

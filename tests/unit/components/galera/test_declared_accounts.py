@@ -185,6 +185,22 @@ def read(*rows: list[Any]) -> Catalog | None:
     return catalog_probe("galera_sw1", ["etl"]).answer("rows\n" + "".join(f" {line}\n" for line in lines), "sw1")
 
 
+@pytest.mark.parametrize("database", ["my-shop", "bücher.example", "sales on call to date"])
+def test_names_that_need_quoting_are_granted_and_read_back(declare: Declare, database: str) -> None:
+    user = "Shop-api.v2"
+    declared = declare(
+        mariadb_databases=[database], mariadb_users=[user], mariadb_grants=[f"SELECT on {database} to {user}"]
+    )
+    assert f"GRANT SELECT ON `{database}`.* TO '{user}'@'%';" in sql(declared, Catalog())
+    catalog = read(["database", database], ["account", user, "%", None, "1"], ["grant", user, database, "SELECT"])
+    assert sql(declared, catalog) == ["GRANT ALL ON `app`.* TO 'app'@'%';"]
+
+
+@pytest.mark.parametrize("users", [["report", "Report"], ["report", "PUBLIC"], ["report", "mariadb.sys"]])
+def test_user_names_are_unique_and_reserved_in_any_case(users: list[str]) -> None:
+    assert {mistake.key for mistake in mistakes_in(PARAMS | {"mariadb_users": users})} == {"mariadb_users"}
+
+
 def test_the_catalog_is_parsed() -> None:
     catalog = read(
         ["account", "app", "%", None, "0"],
