@@ -77,6 +77,12 @@ def _make_folder(folder: Path, mode: int = 0o777) -> None:
     _sync_folder(folder.parent)
 
 
+def sync_data(handle: int) -> None:
+    """Flush a file's contents to disk with fdatasync, or with fsync on macOS, which lacks fdatasync."""
+    sync = getattr(os, "fdatasync", os.fsync)
+    sync(handle)
+
+
 def _sync_folder(folder: Path) -> None:
     """Call fsync on a folder. Without this call, a power cut can undo a recent rename or file creation."""
     try:

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.files import sync_data
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.formats import Format
@@ -137,7 +138,7 @@ class Ledger:
             if time.monotonic() - self._synced > _SYNC_INTERVAL_S or not all(
                 event in _FREQUENT_EVENTS for event, _ in events
             ):
-                os.fdatasync(file)
+                sync_data(file)
                 self._synced = time.monotonic()
         finally:
             os.close(file)

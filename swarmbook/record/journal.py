@@ -13,6 +13,7 @@ import os
 import re
 from pathlib import Path
 
+from swarmbook.base.files import sync_data
 from swarmbook.base.gitignore import add_to_gitignore
 
 _SAFE_CLUSTER_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
@@ -46,7 +47,7 @@ class Journal:
             try:
                 # Start with a newline, in case a full disk has truncated the previous entry.
                 os.write(file, b"\n" + json.dumps({"run": run, "head": head}).encode() + b"\n")
-                os.fdatasync(file)
+                sync_data(file)
             finally:
                 os.close(file)
 

@@ -67,6 +67,8 @@ def _exit_code(pid: int) -> int | None:
 
     The kernel stays a zombie until this process exits, so that its PID is not reused while the runner may signal it.
     """
+    if sys.platform != "linux":
+        raise NotImplementedError("kernels are forked only on Linux")
     exit_info = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     if exit_info is None:
         return None

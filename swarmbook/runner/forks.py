@@ -9,6 +9,7 @@ import atexit
 import contextlib
 import json
 import os
+import platform
 import signal
 import subprocess
 import sys
@@ -195,7 +196,7 @@ _prestarted_server: ForkServer | None = None
 def prestart_server(*, preload: bool = True) -> None:
     """Start the fork server early, so that it and this process run their imports in parallel."""
     global _prestarted_server
-    if _prestarted_server is None and sys.platform == "linux":
+    if _prestarted_server is None and platform.system() == "Linux":
         _prestarted_server = ForkServer(os.environ, preload=preload)
         _prestarted_server.start()
         atexit.register(_prestarted_server.close)

@@ -7,6 +7,7 @@ import contextlib
 import fcntl
 import logging
 import os
+import platform
 import shlex
 import shutil
 import signal
@@ -273,7 +274,7 @@ class KernelPool:
         self._left = notebooks
         # Do not start a fork server for a single notebook, because the server's imports take as long as starting the
         # kernel directly. Avoid forking on macOS, where Python warns about it.
-        self._forked = has_prestarted_server() or (notebooks > 1 and sys.platform == "linux")
+        self._forked = has_prestarted_server() or (notebooks > 1 and platform.system() == "Linux")
         self._warm_up = warm_up
         self._loop = asyncio.new_event_loop()
         self._folder: Path | None = None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import platform
 import signal
 import subprocess
 import sys
@@ -19,7 +20,7 @@ from swarmbook.runner import forks
 from swarmbook.runner.kernels import DEFAULT_KERNEL, KernelPool
 from swarmbook.testing.errors import raises
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere kernels are started")
+pytestmark = pytest.mark.skipif(platform.system() != "Linux", reason="kernels are forked only on Linux")
 
 
 def server_of(pool: KernelPool) -> int:

@@ -57,12 +57,13 @@ def prerequisites(book: Book) -> CheckTable:
 
 
 def _local_checks(root: Path) -> list[Check]:
+    system = platform.system()
     free = shutil.disk_usage(root).free
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     installed = {name: _installed_version(name) for name in _PACKAGES}
     missing = [name for name, version in installed.items() if not version]
     return [
-        Check("here", "system", wanted="Linux", seen=platform.system(), ok=platform.system() == "Linux"),
+        Check("here", "system", wanted="Linux or macOS", seen=system, ok=system in ("Linux", "Darwin")),
         Check("here", "Python", wanted="3.10 or newer", seen=platform.python_version(), ok=sys.version_info >= (3, 10)),
         Check(
             "here",
