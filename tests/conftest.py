@@ -5,7 +5,6 @@ from __future__ import annotations
 import gc
 import os
 import signal
-from collections.abc import Generator
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -24,9 +23,7 @@ settings.register_profile(
 )
 settings.load_profile("swarmbook")
 
-
-#: Turns skips into failures. make and CI set this, because they install all prerequisites first.
-NO_SKIPS = os.environ.get("SWARMBOOK_NO_SKIPS") == "1"
+pytest_plugins = ["tests.skips"]
 
 
 @pytest.fixture(autouse=True)
@@ -39,24 +36,3 @@ def _same_process_state(monkeypatch: pytest.MonkeyPatch) -> None:
 def pytest_collection_finish() -> None:
     # The collected tests and their modules live until the end, so the garbage collector need not scan them again and again.
     gc.freeze()
-
-
-def _fail_if_skipped(report: pytest.TestReport | pytest.CollectReport) -> None:
-    if NO_SKIPS and report.skipped and not hasattr(report, "wasxfail"):
-        reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
-        report.outcome = "failed"
-        report.longrepr = f"{reason}\nSWARMBOOK_NO_SKIPS=1 makes this a failure"
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    report = yield
-    _fail_if_skipped(report)
-    return report
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
-    report = yield
-    _fail_if_skipped(report)
-    return report

@@ -9,8 +9,9 @@ package() {
     case $1 in
         sshd) echo openssh-server ;;             # a local server for the SSH tests
         restic | rclone) echo "$1" ;;            # the backup client, and a REST server for it
-        age) echo age ;;                         # encrypts recovery kits
-        ssh) echo openssh-client ;;              # the ssh client and ssh-agent
+        age | age-keygen) echo age ;;            # encrypts recovery kits
+        ssh | ssh-add | ssh-agent | ssh-keygen) echo openssh-client ;;
+        git) echo git ;;
         asciinema | fish | tcsh | zsh) echo "$1" ;;                # terminal recordings, and shells with other quoting rules
         mmdebstrap) echo mmdebstrap ;;           # builds the base image if it cannot be pulled
         linux.uml) echo user-mode-linux ;;       # virtual machines for the disk layout tests
@@ -18,13 +19,13 @@ package() {
         cc) echo gcc libc6-dev ;;                # compiles the MariaDB plugin, and a shim for User-Mode Linux
         chromium) echo chromium ;;               # runs the browser tests
         docker) echo docker.io ;;                # the Docker client; the lab starts the engine
-        ps) echo procps ;;
+        ps | pkill) echo procps ;;
         qemu-aarch64-static) echo qemu-user-static ;;  # builds images for another CPU architecture
         update-binfmts) echo binfmt-support ;;
         ip) echo iproute2 ;;
         nft) echo nftables ;;                    # enforces the security groups of simulated EC2 instances
         patchelf) echo patchelf ;;               # runs Debian 13's User-Mode Linux kernel on another release
-        systemd-analyze) echo systemd ;;         # validates the generated systemd units
+        systemd-analyze | systemd-socket-activate) echo systemd ;;  # validates units, and listens for port checks
         sysbench | mydumper) echo "$1" ;;        # third-party clients of the endpoint
         npm) echo npm ;;                         # installs a third-party client, and the terminal player of the site
         php) echo php-cli php-mysql php-gd php-intl php-mbstring php-xml ;;  # runs WordPress and MediaWiki
@@ -54,7 +55,12 @@ fi
 programs= packages=
 for program; do
     name=$(package "$program")
-    command -v "$program" > /dev/null || { programs="$programs $program"; packages="$packages $name"; }
+    command -v "$program" > /dev/null && continue
+    programs="$programs $program"
+    case "$packages " in
+        *" $name "*) ;;
+        *) packages="$packages $name" ;;
+    esac
 done
 [ -n "$packages" ] || exit 0
 if [ "$(id -u)" != 0 ] || ! command -v apt-get > /dev/null; then

@@ -96,6 +96,9 @@ def old_project(tmp_path: Path) -> Callable[[str], Path]:
     """Creates a project with the `swarmbook init` of an earlier commit."""
 
     def make(commit: str) -> Path:
+        lookup = subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True, check=False)
+        if lookup.returncode:
+            pytest.skip("the git history is missing; use a full clone, or run: git fetch --unshallow")
         source, project = tmp_path / "source", tmp_path / "project"
         source.mkdir()
         parts = ["swarmbook", "notebooks", "params", "docs", "pyproject.toml"]

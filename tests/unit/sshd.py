@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import pwd
 import shutil
 import socket
 import subprocess
@@ -12,7 +13,9 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook.docker.capabilities import missing_capabilities
 from swarmbook.ssh.keys import generate_key
+from tests.skips import require_programs
 
 SSHD = shutil.which("sshd", path=os.environ.get("PATH", "") + ":/usr/sbin:/usr/local/sbin")
 
@@ -28,12 +31,24 @@ def host_key(folder: Path) -> str:
     return " ".join((folder / "host_key.pub").read_text().split()[:2])
 
 
+def _require_login() -> None:
+    """Skip the current test if sshd could not run commands as this user."""
+    try:
+        account = pwd.getpwuid(os.getuid())
+    except KeyError:
+        pytest.skip("this user ID has no account; run the SSH tests as a regular user")
+    if Path(account.pw_shell).name in ("nologin", "false") or not os.path.isdir(account.pw_dir):
+        pytest.skip("this account has no login shell or no home directory; run the SSH tests as a regular user")
+    if os.geteuid() == 0 and missing_capabilities("SYS_CHROOT", "SETUID", "SETGID"):
+        pytest.skip("sshd needs the capabilities SYS_CHROOT, SETUID and SETGID as root; run as a regular user")
+
+
 class Server:
     """An sshd on a free port that accepts one key. It needs no root, because the current user logs in."""
 
     def __init__(self, folder: Path, **more: object) -> None:
-        if SSHD is None:
-            pytest.skip("no sshd on this computer (apt-get install openssh-server)")
+        require_programs("sshd", "ssh")
+        _require_login()
         if os.geteuid() == 0:
             # As root, sshd requires this directory, which its service normally creates. It is not removed, because
             # another sshd may be using it.

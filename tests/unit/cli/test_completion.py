@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import pty
 import select
-import shutil
 import subprocess
 import sys
 import time
@@ -16,6 +15,7 @@ import pytest
 
 from swarmbook.model.node import Node
 from swarmbook.state.cluster import Cluster
+from tests.skips import require_programs
 
 BIN = Path(sys.executable).parent
 #: For each shell: the command that starts it without user settings, and the line that enables completion.
@@ -38,8 +38,7 @@ def environment(home: Path, node: Callable[..., Node]) -> dict[str, str]:
     [("swarmbook switch-w", "switch-writer"), ("swarmbook ssh s", "sw7"), ("swarmbook explain disk-not-e", "disk-not-empty")],
 )  # fmt: skip
 def test_tab_completes_commands_and_names(shell: str, prefix: str, completed: str, environment: dict[str, str]) -> None:
-    if not shutil.which(shell):
-        pytest.skip(f"no {shell} on this computer")
+    require_programs(shell)
     command, setup = SHELLS[shell]
     process, terminal = pty.fork()
     if not process:
@@ -62,8 +61,7 @@ def test_tab_completes_commands_and_names(shell: str, prefix: str, completed: st
 
 
 def test_tab_completes_in_fish(environment: dict[str, str]) -> None:
-    if not shutil.which("fish"):
-        pytest.skip("no fish on this computer")
+    require_programs("fish")
     script = "swarmbook completion fish | source; complete -C 'swarmbook ssh s'"
     done = subprocess.run(["fish", "--no-config", "-c", script], env=environment, capture_output=True, text=True)
     assert done.stdout.split() == ["sw7"], done

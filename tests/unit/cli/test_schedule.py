@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import subprocess
 from collections.abc import Callable
 from dataclasses import replace
@@ -154,7 +153,7 @@ def test_a_cluster_without_machines_cannot_be_scheduled(home: Path) -> None:
     assert done.exit_code == 2 and "swarmbook run " in done.output
 
 
-@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="live tests ask a node's systemd")
+@pytest.mark.needs("systemd-analyze")
 def test_systemd_accepts_the_units(tmp_path: Path) -> None:
     program = tmp_path / "swarmbook"
     program.write_text("#!/bin/sh\n")

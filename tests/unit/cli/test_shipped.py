@@ -237,7 +237,8 @@ def test_the_wheel_contains_the_notebooks_and_sample_files(root: Path, tmp_path:
         ],
     )
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
-    subprocess.run([*pip, "wheel", "--no-deps", "-w", str(tmp_path), str(source)], check=True, capture_output=True)
+    offline = ["--no-deps", "--no-build-isolation", "--no-index"]
+    subprocess.run([*pip, "wheel", *offline, "-w", str(tmp_path), str(source)], check=True, capture_output=True)
     (wheel,) = tmp_path.glob("swarmbook-*.whl")
     shutil.rmtree(source)
     venv.create(tmp_path / "env", with_pip=False, symlinks=True)

@@ -104,7 +104,7 @@ def test_packages_are_recorded_with_their_versions() -> None:
 
 def test_the_version_probe_works_with_the_local_dpkg() -> None:
     if subprocess.run(["sh", "-c", "command -v dpkg-query"], capture_output=True).returncode:
-        pytest.skip("no dpkg here")
+        pytest.skip("dpkg is not installed; run the tests on Debian or Ubuntu")
     probe = _package_versions_probe(FAMILIES["debian"], ("dpkg", "there-is-no-such-package"))
     done = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=False)
     ((package, version),) = probe.answer(done.stdout, "sw1")

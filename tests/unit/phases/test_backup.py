@@ -5,7 +5,6 @@ from __future__ import annotations
 import itertools
 import os
 import random
-import shutil
 import struct
 import subprocess
 import sys
@@ -51,6 +50,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import Fleet
 from swarmbook.ssh.framing import Frame, FrameFilter
 from swarmbook.testing.errors import raises
+from tests.skips import require_programs
 
 NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
 UUID = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
@@ -490,8 +490,7 @@ def test_the_replay_command_selects_transactions_by_gtid() -> None:
 
 @pytest.fixture
 def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Restic:
-    if shutil.which("restic") is None:
-        pytest.skip("no restic here")
+    require_programs("restic")
     monkeypatch.setenv("RESTIC_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.setenv("RESTIC_PASSWORD", "another one of the caller's own")
     return Restic(str(tmp_path / "repository"), Secret("backup-password", "a-Password-of-ours-1"), 120)

@@ -34,6 +34,7 @@ from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, serv
 from swarmbook.phases.monitoring.verify import expected_targets
 from swarmbook.render.curves import Curve, draw_curves
 from swarmbook.testing.errors import raises
+from tests.skips import require_programs
 
 RULES = Path(__file__).parents[1] / "rules"
 SHOP = Params(nodes=["n1", "n2", "n3", "n4"], swarm_managers=3, mariadb_cluster_name="shop", galera_nodes=["n1", "n4"])
@@ -42,8 +43,7 @@ CONFIGS = {"prometheus": "p-1", "rules": "u-1", "ca": "c-1"}
 
 
 def promtool(*arguments: str, folder: Path) -> str:
-    if shutil.which("promtool") is None:
-        pytest.skip("no promtool here: tools/needs.sh promtool")
+    require_programs("promtool")
     done = subprocess.run(["promtool", *arguments], cwd=folder, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

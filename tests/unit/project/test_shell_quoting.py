@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import shlex
-import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -65,7 +64,7 @@ def _resolved_config(config: Path, name: str) -> dict[str, str]:
     return dict(line.split(" ", 1) for line in done.stdout.splitlines() if " " in line)
 
 
-@pytest.mark.skipif(shutil.which("ssh") is None, reason="no OpenSSH client on this computer")
+@pytest.mark.needs("ssh")
 def test_openssh_reads_a_clusters_files_even_if_the_folder_name_has_special_characters(odd: Cluster) -> None:
     for name in ("sw1", "sw2", "sw2.jump"):
         result = _resolved_config(odd.ssh_config, name)

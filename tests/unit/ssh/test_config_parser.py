@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import getpass
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -12,6 +11,7 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.ssh.routes import Route, RouteSettings
 from swarmbook.testing.errors import raises
+from tests.skips import require_programs
 
 CONFIG = """\
 # people's own
@@ -109,8 +109,7 @@ def settings_for(file: Path) -> RouteSettings:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_the_parsed_ssh_configuration_matches_what_openssh_resolves(config: Path, name: str) -> None:
-    if shutil.which("ssh") is None:
-        pytest.skip("no ssh on this computer (apt-get install openssh-client)")
+    require_programs("ssh")
     result = subprocess.run(
         ["ssh", "-G", "-F", str(config), name], capture_output=True, text=True, check=True, stdin=subprocess.DEVNULL
     )

@@ -29,6 +29,7 @@ from swarmbook.ssh.login_errors import cannot_run_commands_error, key_refused_er
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
+from tests.skips import require_programs
 from tests.unit.sshd import Server, free_port
 
 END = Endpoint("192.0.2.7", 22)
@@ -73,9 +74,8 @@ AWKWARD = 'it\'s "$HOME" `id` \\ \\\\ ! !! ~ * ? [a] {b} <c> (d) | & ; # %s ^ \t
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "tcsh", "fish"])
 def test_commands_work_under_every_login_shell(login: Callable[..., Host], shell: str, tmp_path: Path) -> None:
+    require_programs(shell)
     found = shutil.which(shell)
-    if found is None:
-        pytest.skip(f"no {shell} on this computer (apt-get install {shell})")
     host = login(f'exec {found} -c "$SSH_ORIGINAL_COMMAND"')
     assert host.run(sh("printf %s @{text}", text=AWKWARD)).stdout == AWKWARD
     assert len(host.run(sh("printf %s @{text} | wc -c", text="x" * 100_000 + AWKWARD * 1000)).stdout.split()) == 1

@@ -29,11 +29,9 @@ from swarmbook.ssh.keys import derive_public_key, find_public_key
 from swarmbook.ssh.routes import RouteSettings, keys_to_try
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
-from tests.unit.sshd import SSHD, Server
+from tests.unit.sshd import Server
 
-pytestmark = pytest.mark.skipif(
-    not (SSHD and shutil.which("ssh-agent")), reason="no OpenSSH on this computer (apt-get install openssh-server)"
-)
+pytestmark = pytest.mark.needs("sshd", "ssh-agent")
 ME = getpass.getuser()
 
 

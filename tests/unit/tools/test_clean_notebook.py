@@ -11,6 +11,7 @@ import nbformat
 import pytest
 from nbformat import v4
 
+from tests.skips import require_programs
 from tools.clean_notebook import clean
 
 
@@ -34,8 +35,7 @@ def test_every_committed_notebook_is_clean(root: Path) -> None:
 
 
 def test_git_sees_only_changes_to_cell_sources(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    if not shutil.which("git"):
-        pytest.skip("no git on this computer")
+    require_programs("git")
     # Put this Python first on PATH, because git runs the filter once per notebook and a pyenv shim is slow to start.
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=":")
 

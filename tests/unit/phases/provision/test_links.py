@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import socket
 import subprocess
 import tempfile
@@ -28,6 +27,7 @@ from swarmbook.phases.provision.links import (
     check_links,
 )
 from swarmbook.testing.errors import raises
+from tests.skips import require_programs
 from tests.unit.doubles import Fleet, Host
 from tests.unit.sshd import free_port
 
@@ -81,8 +81,7 @@ def test_many_connections_are_tested_at_once(listening: int) -> None:
 
 
 def test_listeners_accept_traffic_and_are_cleaned_up() -> None:
-    if shutil.which("systemd-socket-activate") is None:
-        pytest.skip("this computer has no systemd-socket-activate")
+    require_programs("systemd-socket-activate")
     tcp, udp, held = free_port(), free_port(), free_port()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
         holder.bind(("127.0.0.1", held))

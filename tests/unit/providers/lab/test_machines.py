@@ -126,7 +126,7 @@ def machines(lab: RecordingApi, folder: Path) -> Machines:
 def test_a_machine_is_created_with_the_expected_container_settings(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(privileges, "_bounding_set", lambda: (1 << 38) - 1)
+    monkeypatch.setattr("swarmbook.docker.capabilities._bounding_set", lambda: (1 << 38) - 1)
     lab = RecordingApi({})
     machines(lab, tmp_path).create(
         "n1", "172.30.0.10", "node:1", 10, "ssh-ed25519 A", {22: 2201, 80: None}, disk="/dev/x"
@@ -160,7 +160,7 @@ def test_a_machine_is_created_with_the_expected_container_settings(
 
 
 def test_creation_falls_back_to_the_available_capabilities(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(privileges, "_bounding_set", lambda: (1 << 38) - 1)
+    monkeypatch.setattr("swarmbook.docker.capabilities._bounding_set", lambda: (1 << 38) - 1)
     lab = RecordingApi({"start": [api_error("runc create failed: unable to apply caps: operation not permitted")]})
     machines(lab, tmp_path).create("n1", "172.30.0.10", "node:1", 10, "ssh-ed25519 A", {})
     first, second = lab.calls_to("create_host_config")

@@ -1,0 +1,86 @@
+"""Skip the tests that this computer cannot run, and summarize what would enable them."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections import Counter
+from collections.abc import Generator
+from pathlib import Path
+
+import pytest
+
+#: The programs that `make test` can do without. `make test-programs` installs them.
+OPTIONAL_PROGRAMS = (Path(__file__).parent / "programs.txt").read_text().split()
+#: Turns skips into failures. CI sets this, because it installs all prerequisites first.
+_NO_SKIPS = os.environ.get("SWARMBOOK_NO_SKIPS") == "1"
+#: Read at import, because tests change PATH.
+_PATH = os.environ.get("PATH", os.defpath) + ":/usr/sbin:/usr/local/sbin"
+
+
+def require_programs(*programs: str) -> None:
+    """Skip the current test unless all the programs are installed."""
+    for program in programs:
+        if shutil.which(program, path=_PATH) is None:
+            pytest.skip(f"{program} is not installed; run: tools/needs.sh {program}")
+
+
+def _skip_if_a_program_cannot_start() -> Generator[None, None, None]:
+    try:
+        return (yield)
+    except FileNotFoundError as error:
+        if error.filename in OPTIONAL_PROGRAMS:
+            require_programs(error.filename)
+        raise
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "needs(*programs): skipped unless these programs are installed")
+
+
+@pytest.hookimpl(wrapper=True, trylast=True)
+def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
+    for marker in item.iter_markers("needs"):
+        require_programs(*marker.args)
+    yield from _skip_if_a_program_cannot_start()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    yield from _skip_if_a_program_cannot_start()
+
+
+def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
+    reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
+    return reason.removeprefix("Skipped: ")
+
+
+def _fail_if_skipped(report: pytest.TestReport | pytest.CollectReport) -> None:
+    if _NO_SKIPS and report.skipped and not hasattr(report, "wasxfail"):
+        report.outcome = "failed"
+        report.longrepr = f"{_reason(report)}\nSWARMBOOK_NO_SKIPS=1 makes this a failure"
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    _fail_if_skipped(report)
+    return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    report = yield
+    _fail_if_skipped(report)
+    return report
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    reasons = Counter(_reason(report) for report in terminalreporter.stats.get("skipped", []))
+    if not reasons:
+        return
+    terminalreporter.section("skipped tests, and how to enable them")
+    for reason, count in reasons.most_common():
+        terminalreporter.line(f"{count:5}  {reason}")
+    if any("tools/needs.sh" in reason for reason in reasons):
+        terminalreporter.line("To install all of these programs: make test-programs")
