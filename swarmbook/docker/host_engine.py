@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import platform
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -15,12 +16,14 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.wait import wait_for
 from swarmbook.docker.api import Engine, local_engine
+from swarmbook.docker.capabilities import missing_capabilities
 from swarmbook.docker.containers import Containers
 from swarmbook.docker.local import local_engine_environment
 from swarmbook.model.checks import Check
 
 _PID_FILE = Path("/run/swarmbook-dockerd.pid")
 _LOG_FILE = Path("/var/log/swarmbook-dockerd.log")
+_INSTALL_DOCKER = "install Docker (https://docs.docker.com/engine/install/) and run again"
 
 
 def running_engine() -> Engine | None:
@@ -51,23 +54,35 @@ def ensure_engine(timeout_s: float = 60) -> Engine:
     engine = running_engine()
     if engine is not None:
         return engine
-    if os.geteuid() != 0:
-        raise EngineUnavailable(
-            "no Docker Engine is accessible",
-            where="this computer",
-            next="start Docker or join the docker group; or run as root on Debian or Ubuntu, where swarmbook installs Docker",
-            code=Code.ENGINE_NOT_THERE,
-        )
+    if problem := engine_start_problem():
+        reason, fix = problem
+        raise EngineUnavailable(reason, where="this computer", next=fix, code=Code.ENGINE_NOT_THERE)
     if shutil.which("dockerd") is None:
-        if shutil.which("apt-get") is None:
-            raise EngineUnavailable(
-                "no Docker Engine is installed",
-                where="this computer",
-                next="install Docker (https://docs.docker.com/engine/install/) and run again",
-                code=Code.ENGINE_NOT_THERE,
-            )
         install_packages(["docker.io"])
     return _start(timeout_s)
+
+
+def engine_start_problem() -> tuple[str, str] | None:
+    """Return why swarmbook cannot start an engine here and what to do about it, or None if it can."""
+    is_root = os.geteuid() == 0
+    can_install = is_root and shutil.which("apt-get") is not None
+    if platform.system() != "Linux":
+        return "no Docker Engine is running", "start Docker, or set DOCKER_HOST"
+    if not can_install and not shutil.which("dockerd") and shutil.which("podman"):
+        return "no Docker Engine is accessible, and Podman is not supported", f"start or {_INSTALL_DOCKER}"
+    if not is_root:
+        return (
+            "no Docker Engine is accessible",
+            "start Docker or join the docker group; or run as root on Debian or Ubuntu, where swarmbook installs Docker",
+        )
+    if missing := missing_capabilities("SYS_ADMIN", "NET_ADMIN"):
+        return (
+            f"a Docker Engine cannot start without the capabilities {', '.join(missing)}",
+            "start this container with --privileged, or use a virtual machine",
+        )
+    if not can_install and not shutil.which("dockerd"):
+        return "no Docker Engine is installed", _INSTALL_DOCKER
+    return None
 
 
 def check_engine_available() -> Check:
@@ -80,18 +95,15 @@ def check_engine_available() -> Check:
     elif docker_host := local_engine_environment().get("DOCKER_HOST"):
         actual = f"the engine at DOCKER_HOST does not respond: {docker_host}"
         ok = False
-    elif os.geteuid() != 0:
-        actual = "not accessible: start Docker, join the docker group, or run as root on Debian or Ubuntu"
+    elif problem := engine_start_problem():
+        actual = ": ".join(problem)
         ok = False
     elif shutil.which("dockerd"):
         actual = "installed; 01 starts it"
         ok = True
-    elif shutil.which("apt-get"):
+    else:
         actual = "not there; 01 installs docker.io and starts it"
         ok = True
-    else:
-        actual = "not installed, and apt is not available to install it"
-        ok = False
     return Check("here", "Docker Engine for the machines", wanted="answers, or can be started", seen=actual, ok=ok)
 
 

@@ -39,6 +39,7 @@ import yaml
 
 import swarmbook
 from swarmbook.docker.containers import exec_in_container
+from swarmbook.providers.lab.requirements import find_lab_problem
 from swarmbook.providers.softlayer.simulator.service import lab_name
 
 # The tests use the installed package and the notebooks next to it.
@@ -502,6 +503,10 @@ def docker_engine() -> Iterator[Any]:
     """The local Docker Engine. If none is running, swarmbook starts one, and stops it after the tests."""
     import docker
     from docker.errors import DockerException
+
+    if problem := find_lab_problem():
+        reason, fix = problem
+        pytest.skip(f"no lab is possible, because {reason}; {fix}")
 
     def client() -> Any:
         found = docker.from_env(timeout=300)

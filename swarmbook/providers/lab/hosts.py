@@ -64,8 +64,8 @@ def create_hosts(params: Params, root: Path) -> list[str]:
     key = root / Path(params.ssh_key_file).expanduser()
     generate_key(key, _KEY_COMMENT)
     public = f"{derive_public_key(key)} {_KEY_COMMENT}\n"
+    require_lab_host()
     machines = _machines(params, root)
-    require_lab_host(machines.engine)
     image, _ = ensure_image(machines.engine, Recipe("node", params.lab_base_image))
     machines.ensure_network()
     existing = {machine.name for machine in machines.all()}

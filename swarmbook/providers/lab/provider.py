@@ -13,7 +13,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, local_engine
-from swarmbook.docker.host_engine import check_engine_available, ensure_engine, running_engine
+from swarmbook.docker.host_engine import ensure_engine, running_engine
 from swarmbook.docker.local import local_engine_environment
 from swarmbook.images import Recipe, ensure_image, has_verified_image, node_image
 from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned_tag, recipe_of, with_deployed_version
@@ -24,7 +24,7 @@ from swarmbook.model.node import Node
 from swarmbook.providers.base import Found, Offer, Provider
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.preload import preloaded_machine_image
-from swarmbook.providers.lab.requirements import require_lab_host
+from swarmbook.providers.lab.requirements import check_lab_host, require_lab_host
 from swarmbook.ssh.fleet import fan_out
 
 #: A lab machine publishes SSH, the Docker API, Consul's HTTPS API and MariaDB on 127.0.0.1. MariaDB is published on
@@ -85,7 +85,7 @@ class LabProvider(Provider):
         return None if engine is None else self._machines_on(engine)
 
     def prerequisites(self) -> list[Check]:
-        return [check_engine_available()]
+        return [check_lab_host()]
 
     def offers(self, names: Sequence[str]) -> list[Offer]:
         disk = self._book.params.lab_disk_gb
@@ -151,7 +151,7 @@ class LabProvider(Provider):
             change.action is Action.START_MACHINE for change in changes
         )
         if any(change.action is Action.CREATE for change in changes):
-            require_lab_host(self._machines.engine)
+            require_lab_host()
         image = self._image(changes)
         # The plan was made without an engine. Now that the engine is running, check that the machines exist.
         if planned_without_engine:

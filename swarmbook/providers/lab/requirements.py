@@ -1,4 +1,4 @@
-"""A lab's requirements, which are checked before any image is built."""
+"""A lab's requirements, which are checked before Docker is installed or any image is built."""
 
 from __future__ import annotations
 
@@ -6,36 +6,43 @@ import platform
 import shutil
 import subprocess
 from collections.abc import Collection
+from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
-from swarmbook.base.errors import WorldError
-from swarmbook.docker.api import Engine, Info
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import EngineUnavailable, WorldError
+from swarmbook.docker.api import Info
+from swarmbook.docker.host_engine import check_engine_available, engine_start_problem, running_engine
+from swarmbook.model.checks import Check
 
 #: The kernel modules that a lab machine's second disk needs. Each maps to the /proc file that shows whether it is
 #: loaded.
 _MODULES = {"loop": "/proc/devices", "btrfs": "/proc/filesystems"}
 _ALTERNATIVES = "run the lab in a Linux virtual machine, or use provider: generic"
+_UID_MAP = Path("/proc/self/uid_map")
+RUNBOOK_WITHOUT_LAB = "swarmbook run examples/certificate_expiry.ipynb"
 
 
-def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tuple[str, str] | None:
+def lab_host_problem(engine: Info | None, system: str, missing: Collection[str]) -> tuple[str, str] | None:
     """Return why a lab cannot run here and what to do about it, or None if it can run.
 
     Args:
-        engine: The engine that would run the machines.
+        engine: The engine that would run the machines; None if it is not running yet.
         system: This computer's operating system, as :func:`platform.system` names it.
         missing: Modules that the engine's kernel lacks.
     """
-    if system != "Linux" or engine.system == "windows":
+    if system != "Linux" or (engine and engine.system == "windows"):
         return (
             f"a lab requires Linux, and this is {system if system != 'Linux' else 'a Windows engine'}",
             _ALTERNATIVES,
         )
-    if "rootless" in engine.security:
+    if engine and "rootless" in engine.security:
         return (
             "the engine is rootless, so its containers cannot attach loop devices",
             "switch to an engine that runs as root: docker context use default; unset DOCKER_HOST",
         )
-    if "userns" in engine.security:
+    if engine and "userns" in engine.security:
         return (
             "the engine uses userns-remap, so its containers cannot attach loop devices",
             "remove userns-remap from /etc/docker/daemon.json, then: systemctl restart docker",
@@ -50,7 +57,10 @@ def lab_host_problem(engine: Info, system: str, missing: Collection[str]) -> tup
 
 
 def _module_available(module: str) -> bool:
-    if module in Path(_MODULES[module]).read_text().split():
+    loaded = Path(_MODULES[module])
+    if not loaded.exists():  # a sandbox that only imitates the kernel
+        return False
+    if module in loaded.read_text().split():
         return True
     modprobe = shutil.which("modprobe") or shutil.which("modprobe", path="/usr/sbin:/sbin")
     if modprobe is None or not Path("/lib/modules", platform.release()).is_dir():
@@ -58,17 +68,57 @@ def _module_available(module: str) -> bool:
     return subprocess.run([modprobe, "-n", "-q", module], capture_output=True, check=False).returncode == 0
 
 
-def require_lab_host(engine: Engine) -> None:
-    """Raise WorldError if lab machines could not boot on this engine."""
-    info = engine.info()
+def _in_user_namespace() -> bool:
+    return _UID_MAP.exists() and _UID_MAP.read_text().split() != ["0", "0", str(2**32 - 1)]
+
+
+def _engine_info() -> Info | None:
+    engine = running_engine()
+    if engine is None:
+        return None
+    with closing(engine):
+        return engine.info()
+
+
+def find_lab_problem() -> tuple[str, str] | None:
+    """Return why a lab cannot run here and what to do about it, or None. This installs and starts nothing.
+
+    Raises:
+        EngineUnavailable: ``DOCKER_HOST`` names an engine that does not respond.
+    """
     system = platform.system()
-    local = system == "Linux" and info.kernel == platform.release()
+    info = _engine_info() if system == "Linux" else None
+    local = system == "Linux" and (info is None or info.kernel == platform.release())
     missing = [module for module in _MODULES if local and not _module_available(module)]
-    if problem := lab_host_problem(info, system, missing):
-        raise WorldError(
-            "this computer cannot run a lab; nothing was created",
-            where=engine.name,
-            wanted="a Docker Engine that runs as root on Linux, with loop devices and btrfs",
-            seen=problem[0],
-            next=problem[1],
-        )
+    problem = lab_host_problem(info, system, missing)
+    if problem or info is not None:
+        return problem
+    if _in_user_namespace():
+        return "this is a user namespace, which cannot attach loop devices", _ALTERNATIVES
+    return engine_start_problem()
+
+
+def check_lab_host() -> Check:
+    """Check that an engine is available, and that it could run a lab."""
+    check = check_engine_available()
+    if check.ok and (problem := find_lab_problem()):
+        return replace(check, seen=": ".join(problem), ok=False)
+    return check
+
+
+def require_lab_host() -> None:
+    """Raise WorldError if lab machines could not boot on this computer. This installs and starts nothing."""
+    problem = find_lab_problem()
+    if problem is None:
+        return
+    reason, fix = problem
+    advice = f"{fix}. To try a runbook that needs no lab: {RUNBOOK_WITHOUT_LAB}"
+    if problem == engine_start_problem():
+        raise EngineUnavailable(reason, where="this computer", next=advice, code=Code.ENGINE_NOT_THERE)
+    raise WorldError(
+        "this computer cannot run a lab; nothing was created",
+        where="this computer",
+        wanted="a Docker Engine that runs as root on Linux, with loop devices and btrfs",
+        seen=reason,
+        next=advice,
+    )

@@ -126,7 +126,7 @@ class LabInstances:
             if machine.state is not MachineState.CREATED:
                 return
             machines.remove(name, None)  # a killed process left this machine half created
-        require_lab_host(machines.engine)
+        require_lab_host()
         image = guest_image(machines.engine, self._base_image)
         with self._network_lock:
             machines.ensure_network()

@@ -62,7 +62,7 @@ def engine(monkeypatch: pytest.MonkeyPatch) -> Engine:
     monkeypatch.setattr(instances, "local_engine", lambda: engine.engine)
     monkeypatch.setattr(instances, "ensure_engine", lambda: engine.engine)
     monkeypatch.setattr(instances, "guest_image", lambda *_: "node")
-    monkeypatch.setattr(instances, "require_lab_host", lambda _: None)
+    monkeypatch.setattr(instances, "require_lab_host", lambda: None)
     monkeypatch.setattr(instances, "node_image", lambda _: None)
     monkeypatch.setattr(instances, "_CACHE_TTL_S", 0.0)
     return engine

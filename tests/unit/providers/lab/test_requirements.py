@@ -1,0 +1,100 @@
+"""Whether a lab is possible is decided before anything is installed, started or built."""
+
+import platform
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
+from swarmbook.docker import capabilities, host_engine
+from swarmbook.docker.api import Info
+from swarmbook.model.change import Action, Change
+from swarmbook.providers.lab import provider, requirements
+from swarmbook.testing.errors import raises
+
+WITHOUT_SYS_RESOURCE = 0x1FFFEFFFFFF
+DOCKER_DEFAULT = 0xA80425FB
+
+
+def running(*security):
+    info = Info.from_json({"KernelVersion": platform.release(), "OSType": "linux", "SecurityOptions": security})
+    return Mock(info=lambda: info)
+
+
+@pytest.fixture
+def computer(monkeypatch, tmp_path):
+    """Describe this computer. The default is root on Debian, with only Docker's client."""
+
+    def describe(**changes):
+        facts = SimpleNamespace(
+            system="Linux",
+            user=0,
+            engine=None,
+            programs=["apt-get", "docker"],
+            modules=["loop", "btrfs"],
+            bounding_set=WITHOUT_SYS_RESOURCE,
+            uid_map="0 0 4294967295",
+        )
+        vars(facts).update(changes)
+        (tmp_path / "uid_map").write_text(facts.uid_map)
+        monkeypatch.setattr("platform.system", lambda: facts.system)
+        monkeypatch.setattr("os.geteuid", lambda: facts.user)
+        monkeypatch.setattr("shutil.which", lambda name: name if name in facts.programs else None)
+        monkeypatch.setattr(host_engine, "local_engine", lambda: facts.engine)
+        monkeypatch.setattr(capabilities, "_bounding_set", lambda: facts.bounding_set)
+        monkeypatch.setattr(requirements, "_module_available", lambda name: name in facts.modules)
+        monkeypatch.setattr(requirements, "_UID_MAP", tmp_path / "uid_map")
+
+    return describe
+
+
+@pytest.mark.parametrize(
+    "facts",
+    [
+        {},
+        {"engine": running()},
+        {"engine": running(), "user": 1000},
+        {"programs": ["dockerd"]},
+        {"programs": ["apt-get", "podman"]},
+    ],
+)
+def test_a_lab_is_possible(computer, facts):
+    computer(**facts)
+    requirements.require_lab_host()
+    assert requirements.check_lab_host().ok
+
+
+@pytest.mark.parametrize(
+    ("facts", "named", "needs_engine"),
+    [
+        ({"user": 1000}, "Docker", True),
+        ({"programs": []}, "Docker", True),
+        ({"user": 1000, "programs": ["podman"]}, "Podman", True),
+        ({"bounding_set": DOCKER_DEFAULT}, "SYS_ADMIN", True),
+        ({"uid_map": "0 1000 1"}, "namespace", False),
+        ({"system": "Darwin"}, "Darwin", False),
+        ({"system": "Darwin", "engine": running()}, "Darwin", False),
+        ({"modules": ["loop"]}, "modprobe -a btrfs", False),
+        ({"engine": running("name=rootless")}, "rootless", False),
+    ],
+)
+def test_an_impossible_lab_is_refused_before_docker_is_installed(
+    computer, open_book, monkeypatch, facts, named, needs_engine
+):
+    lab = provider.LabProvider(open_book("01"))
+    computer(**facts)
+    monkeypatch.setattr(provider, "running_engine", lambda: None)
+    monkeypatch.setattr(provider, "ensure_engine", pytest.fail)
+    with pytest.raises(WorldError, match=named) as caught:
+        lab.provision([Change("sw1", Action.CREATE)])
+    assert (caught.value.code is Code.ENGINE_NOT_THERE) is needs_engine
+    assert requirements.RUNBOOK_WITHOUT_LAB in caught.value.next
+    assert [check.ok for check in lab.prerequisites()] == [False]
+
+
+def test_docker_is_not_installed_where_it_cannot_start(computer):
+    computer(bounding_set=DOCKER_DEFAULT)
+    with raises(Code.ENGINE_NOT_THERE, "SYS_ADMIN"):
+        host_engine.ensure_engine()
