@@ -6,6 +6,8 @@ MAKEFLAGS += --no-print-directory
 PYTHON ?= python3
 PARAMS ?= params/lab.yaml
 BIN := .venv/bin
+# The commands that swarmbook suggests then include its path, because .venv is not on the user's PATH.
+SWARMBOOK := SWARMBOOK_PROGRAM=$(BIN)/swarmbook $(BIN)/swarmbook
 # swarmbook itself has no hash. Its build backend is in the lock file.
 SELF := -m pip install -q --disable-pip-version-check --no-deps --no-build-isolation --no-index -e .
 # Precompile on all cores: if bytecode caching is disabled, every command would recompile its imports. pip would use only
@@ -30,7 +32,7 @@ help: ## list these targets
 
 .PHONY: run
 run: $(READY) ## build and verify the cluster in params/lab.yaml, and leave it running (PARAMS=FILE)
-	@$(BIN)/swarmbook run $(PARAMS)
+	@$(SWARMBOOK) run $(PARAMS)
 
 # Git runs the filter at every `git status`. Use a copy, so that checking out a branch cannot replace the filter.
 # Terminals start in the project folder, because the notebooks' commands use relative paths such as params/lab.yaml.
@@ -175,11 +177,11 @@ soak: $(DEV) ## run a production lab under load and random faults, and check its
 
 .PHONY: destroy
 destroy: $(READY) ## delete the lab cluster, its machines and its data without asking (PARAMS=FILE)
-	@$(BIN)/swarmbook cancel $(PARAMS) --yes
+	@$(SWARMBOOK) cancel $(PARAMS) --yes
 
 .PHONY: prune
 prune: $(READY) ## remove the images that swarmbook built
-	@$(BIN)/swarmbook prune
+	@$(SWARMBOOK) prune
 
 .PHONY: clean
 clean: ## remove the virtual environments, site/ and caches; keeps clusters/ and runs/

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 
 from swarmbook.base.text import shell_quoted
 
 _COMMAND_WITH_PARAMS = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
 _SSH_WITHOUT_SUDO = re.compile(r"\bswarmbook ssh (?!--sudo)")
+_PROGRAM_AND_WORD = re.compile(r"(?<![\w./-])swarmbook(?= (?:--debug )?([a-z-]+))")
 _file = ""
 _sudo = False
+_program = ""
+_commands: Collection[str] = ()
 
 
 def use_file(file: str) -> None:
@@ -22,6 +26,20 @@ def use_provider(provider: str) -> None:
     """Set the provider of this process's cluster. An empty string means that the provider is unknown."""
     global _sudo
     _sudo = provider in ("ec2", "generic")
+
+
+def use_program(path: str, commands: Collection[str]) -> None:
+    """Set the path of the program for suggested commands. The ``commands`` distinguish a command line from prose."""
+    global _program, _commands
+    _program = path
+    _commands = commands
+
+
+def insert_program(text: str) -> str:
+    """Put the program's path into each swarmbook command in a text, for a shell that lacks it on its PATH."""
+    if not _program:
+        return text
+    return _PROGRAM_AND_WORD.sub(lambda match: shell_quoted(_program) if match[1] in _commands else match[0], text)
 
 
 def current_file() -> str:

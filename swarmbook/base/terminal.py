@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from swarmbook.base.hints import insert_params_file
+from swarmbook.base.hints import insert_params_file, insert_program
 from swarmbook.base.sanitize import sanitize_text
 
 
@@ -15,4 +15,6 @@ def say(text: str, *, err: bool = False, nl: bool = True) -> None:
     """
     context = click.get_current_context(silent=True)
     is_json = not err and context is not None and context.params.get("as_json")
-    click.echo(sanitize_text(text if is_json else insert_params_file(text)), err=err, nl=nl)
+    if not is_json:
+        text = insert_program(insert_params_file(text))
+    click.echo(sanitize_text(text), err=err, nl=nl)

@@ -17,7 +17,7 @@ import click
 from swarmbook import __version__
 from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.gitignore import ignore_keys
-from swarmbook.base.hints import use_file, use_provider
+from swarmbook.base.hints import use_file, use_program, use_provider
 from swarmbook.base.process import handle_signals
 from swarmbook.base.terminal import say
 from swarmbook.model.rundir import home
@@ -126,6 +126,8 @@ class _MainGroup(click.Group):
                 )
 
     def invoke(self, ctx: click.Context) -> Any:
+        # The Makefile sets this variable. Child processes must not inherit it, because the path is relative.
+        use_program(os.environ.pop("SWARMBOOK_PROGRAM", ""), list(self.commands))
         try:
             # SIGTERM and SIGHUP end a command as Ctrl-C does, so that its cleanup runs.
             with handle_signals():
@@ -148,6 +150,7 @@ class _MainGroup(click.Group):
                 ignore_keys(home())
             close_unclaimed_server()
             use_file("")
+            use_program("", ())
             use_provider("")
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
-from swarmbook.base.hints import insert_params_file
+from swarmbook.base.hints import insert_params_file, insert_program
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import format_count, truncate
@@ -167,7 +167,8 @@ class Console:
             return
         self._last_output = time.monotonic()
         encoding = getattr(self.stream, "encoding", None) or "utf-8"
-        text = mask(sanitize_text(insert_params_file(text))).encode(encoding, "replace").decode(encoding)
+        text = insert_program(insert_params_file(text))
+        text = mask(sanitize_text(text)).encode(encoding, "replace").decode(encoding)
         try:
             if self._bar is not None:
                 self._bar.write(text, file=self.stream)

@@ -30,7 +30,7 @@ def built(lab: Lab) -> Done:
 
 
 def test_make_run_builds_a_cluster(lab: Lab) -> None:
-    built(lab).expect(0, 'eval "$(swarmbook env sw1)"')
+    built(lab).expect(0, 'eval "$(.venv/bin/swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
     assert [chapter["number"] for chapter in summary["chapters"]] == ["01", "02", "03", "04", "05", "06", "07", "08"]
