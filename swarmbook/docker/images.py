@@ -141,23 +141,25 @@ def _platform(architecture: str) -> str | None:
     return f"linux/{architecture}" if architecture else None
 
 
-def pull_image(engine: Engine, name: str, *, again: bool = False, architecture: str = "") -> bool:
-    """Pull an image unless the engine has it, and return whether the image is available.
+def pull_image(engine: Engine, name: str, *, again: bool = False, architecture: str = "") -> None:
+    """Pull an image unless the engine has it.
 
     Args:
         again: Pull even if the engine has an image of that name.
         architecture: The CPU architecture, if it differs from the engine's.
+
+    Raises:
+        WorldError: The pull failed, and the engine has no earlier copy of the image.
     """
     present = not architecture and engine.has_image(name)
     if present and not again:
-        return True
+        return
     try:
         with engine.request(f"docker pull {name}"):
             engine.client.images.pull(name, platform=_platform(architecture))
     except WorldError:
-        # A failed pull is not an error, because the caller can bootstrap a base image instead.
-        return present
-    return True
+        if not present:
+            raise
 
 
 def import_image(engine: Engine, archive: Path, tag: str, label: str, architecture: str = "") -> None:

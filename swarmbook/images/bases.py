@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -18,10 +19,9 @@ from swarmbook.docker.images import import_image, pull_image, tag_image, untag_i
 from swarmbook.images.labels import LABEL, PREFIX
 
 _BASE_IMAGE_NAME = f"{PREFIX}base"
-#: The Debian releases that can be bootstrapped.
-_SUITES = ("trixie", "bookworm")
-#: The release that is bootstrapped if the base image names none of them.
-_DEFAULT_SUITE = "trixie"
+#: The Debian releases that can be bootstrapped, by image tag.
+_SUITES = {"trixie": "trixie", "13": "trixie", "bookworm": "bookworm", "12": "bookworm"}
+_DEBIAN_IMAGE = re.compile(r"(?:library/)?debian:(\w+)(?:-slim)?")
 #: mmdebstrap options for a base like Debian's slim images: no manuals, no translations, and no fsync by dpkg after each
 #: file. A hook removes the unwanted files. --dpkgopt=path-exclude would make mmdebstrap start Python for each package,
 #: which takes a third of the build time.
@@ -48,50 +48,64 @@ class Base:
 
 
 def find_base(engine: Engine, image: str, *, fresh: bool = False, architecture: str = "") -> Base:
-    """Pull a base image, or bootstrap a Debian base if the pull fails.
+    """Pull a base image. If one of Debian's own images cannot be pulled, bootstrap that release instead.
 
     Args:
         fresh: Pull or bootstrap even if the engine already has the image.
         architecture: The CPU architecture, if it differs from the engine's.
 
     Raises:
-        EngineUnavailable: The image can be neither pulled nor bootstrapped.
+        WorldError: The image can be neither pulled nor bootstrapped.
     """
     with _lock:
-        pulled = pull_image(engine, image, again=fresh, architecture=architecture)
+        suite = suite_of(image)
+        pull_error = ""
+        try:
+            pull_image(engine, image, again=fresh, architecture=architecture)
+        except WorldError as error:
+            pull_error = error.seen or error.what
+        if pull_error and not suite:
+            raise WorldError(
+                "the base image cannot be pulled",
+                where=image,
+                seen=pull_error,
+                next=f"check lab_base_image and your registry login, then: docker pull {image}",
+            )
+        pulled = not pull_error
         if pulled and not architecture:
             return Base(engine.image_digest(image) or image, True)
-        suite = suite_of(image)
-        latest = "-".join(filter(None, (f"{_BASE_IMAGE_NAME}:{suite}", architecture)))
+        latest = "-".join(filter(None, (f"{_BASE_IMAGE_NAME}:{suite or 'custom'}", architecture)))
         # Retag an image that was pulled for another architecture. Under its original name, it would be mistaken for the
         # engine's native image.
         if pulled:
             tag_image(engine, image, latest)
             untag_image(engine, image)
         elif fresh or not engine.has_image(latest):
-            _bootstrap(engine, suite, latest, architecture)
+            _bootstrap(engine, suite, latest, architecture, pull_error)
         tag = f"{latest}-{engine.image_layers_hash(latest)[:12]}"
         tag_image(engine, latest, tag)
         return Base(tag, pulled)
 
 
 def suite_of(image: str) -> str:
-    """Return the Debian release to bootstrap if an image cannot be pulled.
+    """Return the Debian release to bootstrap if an image cannot be pulled; empty unless it is Debian's own.
 
     Example:
         >>> suite_of("debian:bookworm-slim"), suite_of("registry.example.com/base:7")
-        ('bookworm', 'trixie')
+        ('bookworm', '')
     """
-    return next((suite for suite in _SUITES if suite in image.rpartition(":")[2]), _DEFAULT_SUITE)
+    match = _DEBIAN_IMAGE.fullmatch(image)
+    return _SUITES.get(match[1], "") if match else ""
 
 
-def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> None:
+def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "", pull_error: str = "") -> None:
     """Build a Debian base from the mirror that this computer's own apt uses."""
     if shutil.which("mmdebstrap") is None:
         if os.geteuid() != 0 or shutil.which("apt-get") is None:
             raise EngineUnavailable(
                 "the base image cannot be pulled or built locally",
                 where="this computer",
+                seen=pull_error,
                 next=f"docker pull debian:{suite}-slim; or, to build it locally: apt-get install mmdebstrap",
             )
         install_packages(["mmdebstrap"])
@@ -99,7 +113,9 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> 
     foreign = [f"--architectures={architecture}", "--skip=check/qemu"] if architecture else []
     with tempfile.TemporaryDirectory() as folder:
         tar = Path(folder) / "base.tar"
-        with doing("here", f"mmdebstrap --variant=minbase {suite}   # the base image"):
+        with doing(
+            "here", f"mmdebstrap --variant=minbase {suite}   # the base image could not be pulled: {pull_error}"
+        ):
             result = subprocess.run(
                 ["mmdebstrap", "--variant=minbase", *_SLIM_OPTIONS, *foreign, suite, str(tar)],
                 capture_output=True,
@@ -111,7 +127,7 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "") -> 
             raise WorldError(
                 "the base image could not be built with mmdebstrap",
                 where=f"mmdebstrap {suite}",
-                seen=tail,
+                seen=f"docker pull: {pull_error}\n{tail}",
                 next="check the mirror in /etc/apt/sources.list"
                 if os.geteuid() == 0
                 # Without uidmap, an unprivileged mmdebstrap cannot create files owned by root.

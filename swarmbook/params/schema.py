@@ -115,7 +115,7 @@ class Params(BaseModel):
     lab_base_image: Image = _param(
         "debian:trixie-slim",
         "01 03 04 05 06 07 11 12 15 20 21 22 23 24 25 26 27 91",
-        "base image for the Docker images that swarmbook builds; created with mmdebstrap if it cannot be pulled",
+        "base image for the Docker images that swarmbook builds; an official Debian image is created with mmdebstrap if it cannot be pulled",
     )
     ssh_key_file: LocalPath = _param(
         "",

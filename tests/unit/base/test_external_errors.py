@@ -346,7 +346,7 @@ def _methods(cls: type, *without: str) -> list[str]:
 
 Trial = Callable[[Exception, pytest.MonkeyPatch, Any], Any]
 #: Methods that test whether something is available. Each may return the listed value instead of raising an error.
-TOLERANT = {"pull_image": False, "reachable": False, "leader": "", "has_image": False, "image_layers_hash": ""}
+TOLERANT = {"reachable": False, "leader": "", "has_image": False, "image_layers_hash": ""}
 
 
 def _consul(error: Exception, patch: pytest.MonkeyPatch, book: Book) -> ConsulApi:

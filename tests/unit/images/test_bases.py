@@ -1,0 +1,43 @@
+"""What happens when a base image cannot be pulled."""
+
+from unittest.mock import Mock
+
+import pytest
+from docker.errors import APIError
+
+from swarmbook.base.errors import WorldError
+from swarmbook.docker.api import Engine
+from swarmbook.images import bases
+
+CAUSE = "toomanyrequests"
+
+
+@pytest.fixture
+def engine(monkeypatch):
+    client = Mock()
+    client.images.pull.side_effect = APIError("429", explanation=CAUSE)
+    monkeypatch.setattr(Engine, "has_image", lambda _, name: name == "swarmbook/base:trixie")
+    monkeypatch.setattr(Engine, "image_layers_hash", lambda *_: "a" * 64)
+    monkeypatch.setattr("shutil.which", lambda _: None)
+    return Engine(client, "here")
+
+
+@pytest.mark.parametrize(
+    "image", ["registry.example/debian:trixie", "ours/debian:trixie", "debian:sid", "debian:trixie@sha256:" + "0" * 64]
+)
+def test_a_users_base_image_is_never_replaced(engine, image):
+    with pytest.raises(WorldError) as caught:
+        bases.find_base(engine, image)
+    assert caught.value.where == image
+    assert CAUSE in caught.value.seen
+
+
+@pytest.mark.parametrize("image", ["debian:trixie-slim", "library/debian:13"])
+def test_debians_image_is_replaced_by_the_same_release(engine, image):
+    assert bases.find_base(engine, image) == bases.Base("swarmbook/base:trixie-aaaaaaaaaaaa", pulled=False)
+
+
+def test_the_cause_is_shown_if_debian_cannot_be_bootstrapped_either(engine):
+    with pytest.raises(WorldError) as caught:
+        bases.find_base(engine, "debian:bookworm-slim")
+    assert CAUSE in caught.value.seen
