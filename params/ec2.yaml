@@ -1,5 +1,5 @@
 # A cluster on three Debian 13 instances in Amazon EC2. The instances cost money.
-# First, in the environment that already has swarmbook, run: pip install 'swarmbook[ec2]'
+# First, in the environment that already has swarmbook, run: pip install apache-libcloud
 # Set your credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in ~/.aws/credentials (aws configure).
 # To list all parameters with their defaults: swarmbook params
 cluster: aws
@@ -10,6 +10,7 @@ ec2_region: eu-central-1
 # Debian's current image. The cluster keeps that image for the nodes that you add or replace later.
 ec2_image: debian-13
 ec2_user: admin
+# If an account on AWS's free plan refuses t3.medium, try c7i-flex.large.
 ec2_type: t3.medium
 ec2_os_disk: 20
 ec2_docker_disk: 100

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 import tempfile
 import threading
 from collections.abc import Iterator
@@ -11,7 +12,7 @@ from typing import Any
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.external_errors import describe_error
-from swarmbook.base.text import format_count
+from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.model import ledger
 from swarmbook.model.ledger import BrokenChain, read_chain
 from swarmbook.record.evidence import INTERACTIVE_NOTE_PREFIX
@@ -143,6 +144,6 @@ def _open_store(address: str) -> tuple[Any, str]:
             "a package for this kind of store is not installed",
             where=address,
             seen=str(error),
-            next="pip install 'swarmbook[s3]' for S3, or install the package named above",
+            next=f"install the package named above; for S3: {shell_quoted(sys.executable)} -m pip install s3fs",
         ) from None
     return fs, str(root).rstrip("/")

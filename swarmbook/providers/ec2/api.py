@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import re
+import sys
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cache, partial
@@ -20,6 +21,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.external_errors import is_external
 from swarmbook.base.secrets import mask
+from swarmbook.base.text import shell_quoted
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.types import CLUSTER_TAG, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet
@@ -62,7 +64,7 @@ def libcloud_version() -> str:
             "the Python package for the EC2 provider is not installed",
             where="apache-libcloud",
             seen=str(error),
-            next="pip install 'swarmbook[ec2]'",
+            next=f"{shell_quoted(sys.executable)} -m pip install apache-libcloud",
         ) from None
     return str(libcloud.__version__)
 

@@ -122,4 +122,4 @@ def test_a_suggested_command_is_valid(where: str, words: list[str]) -> None:
 
 def test_no_error_suggests_downloading_swarmbook_from_pypi() -> None:
     """swarmbook is not on PyPI, so the command would fail or install an unrelated package."""
-    assert [where for where, text in suggestions() if re.search(r"pip install (--\S+ )*swarmbook(\s|$)", text)] == []
+    assert [where for where, text in suggestions() if re.search(r"pip install (--\S+ )*\W?swarmbook(?!-)", text)] == []

@@ -592,8 +592,8 @@ def test_a_missing_libcloud_package_is_reported(account: Account, monkeypatch: p
     monkeypatch.setitem(sys.modules, "libcloud", None)
     provider = account.provider()
     ok, actual = _prerequisites(provider)["apache-libcloud"]
-    assert not ok and "pip install 'swarmbook[ec2]'" in actual
-    with raises(Code.USAGE, "pip install 'swarmbook[ec2]'"):
+    assert not ok and "-m pip install apache-libcloud" in actual
+    with raises(Code.USAGE, "-m pip install apache-libcloud"):
         provider.machines()
 
 
