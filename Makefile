@@ -49,17 +49,30 @@ docs: $(SITE) ## build the documentation site in site/, with the results of a ru
 	@tools/needs.sh npm
 	@.venv-docs/bin/python -m tools.site $(if $(RUN),--run "$(RUN)")
 
-# A skipped test counts as a failure. tools/needs.sh installs or lists the required system programs.
 # The number of live test files that run in parallel. On two cores, running two at once saves a third of the time.
 AT_ONCE := 2
 # One more test process than cores, because the main job and many other tests spend time waiting.
 WORKERS = $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
+# Except in `make test`, a skipped test is a failure. tools/needs.sh installs or lists the required system programs.
 PYTEST := SWARMBOOK_NO_SKIPS=1 $(BIN)/pytest
 
+# These tests read the repository's own text, so `make check` runs them instead of `make test`.
+TEXT_TESTS := $(patsubst %,tests/unit/project/test_%.py,devcontainer layers manual next_commands packaging printed_commands)
+
 .PHONY: test
-test: $(DEV) ## run the unit tests, and build a temporary lab cluster
-	@tools/needs.sh restic ssh sshd fish tcsh zsh ps gpg gpgv curl unzip zstd systemd-analyze promtool age cc
-	@$(PYTEST) -n $(WORKERS) --dist loadfile --no-loadscope-reorder -m 'not long' tests/live/test_main_job.py tests/runbook tests/unit
+test: $(DEV) ## run the unit tests and build a temporary lab cluster; skips what this computer cannot run
+	@$(BIN)/pytest -n $(WORKERS) --dist loadfile --no-loadscope-reorder -m 'not long' $(addprefix --ignore=,$(TEXT_TESTS)) \
+		tests/live/test_main_job.py tests/runbook tests/unit
+
+.PHONY: test-programs
+test-programs: ## install the optional programs that make test uses; without root, print the command
+	@tools/needs.sh $$(cat tests/programs.txt)
+
+# The agent runs only in Linux containers.
+.PHONY: test-macos
+test-macos: $(DEV) ## check the types for macOS, and run the runbook tests without Linux-only functions and /proc
+	@$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin --follow-imports silent --exclude swarmbook/agent/ swarmbook
+	@PYTHONPATH="$(CURDIR)/tests/macos" $(BIN)/pytest -n $(WORKERS) -m 'not long' tests/runbook
 
 .PHONY: test-live
 test-live: $(DEV) ## run the live tests of the safety-critical paths (requires root)
@@ -89,7 +102,7 @@ test-vm: $(DEV) ## test clusters on virtual machines, including reboots and a 1 
 	@$(PYTEST) -x tests/live/test_vm.py tests/live/test_small_vm.py --durations=0
 
 .PHONY: test-all
-test-all: test test-live test-long test-systems test-vm ## run all tests
+test-all: test-programs test test-live test-long test-systems test-vm ## run all tests
 
 TESTS := -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests
 
@@ -120,14 +133,21 @@ loaded: $(DEV) ## build ten 7-node labs in turn under CPU load (NODES=15 MANAGER
 	@$(BIN)/python tools/loaded.py $(if $(NODES),--nodes $(NODES)) $(if $(MANAGERS),--managers $(MANAGERS)) $(if $(RUNS),--runs $(RUNS)) $(if $(BUSY),--busy $(BUSY))
 
 .PHONY: check
-check: $(DEV) ## check formatting, lint, types, imports, notebooks, docs and spelling
+check: check-lint check-text ## check formatting, lint, types, imports, notebooks, docs and spelling
+
+.PHONY: check-lint
+check-lint: $(DEV)
 	@$(BIN)/ruff format --check --quiet || { echo "not formatted: $(BIN)/ruff format"; exit 1; }
 	@$(BIN)/ruff check --quiet
 	@$(BIN)/mypy --no-error-summary
-	@$(BIN)/lint-imports --no-cache > .import-linter.log || { sed -n "/^Broken/,$$ p" .import-linter.log; exit 1; }
 	@$(BIN)/python tools/lint_notebooks.py
 	@$(BIN)/python tools/docs.py --check
 	@$(MAKE) words
+
+# test_layers.py runs lint-imports.
+.PHONY: check-text
+check-text: $(DEV)
+	@$(PYTEST) -q -m 'not long' $(TEXT_TESTS)
 
 .PHONY: check-crate
 check-crate: ## validate a run's RO-Crate metadata (CRATE_CONTEXTS=FOLDER CRATE_CONTEXTS_OPTIONAL=1)
@@ -185,7 +205,7 @@ prune: $(READY) ## remove the images that swarmbook built
 
 .PHONY: clean
 clean: ## remove the virtual environments, site/ and caches; keeps clusters/ and runs/
-	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons .venv-s3 .venv-mysql site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import-linter.log
+	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons .venv-s3 .venv-mysql site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis
 	@find swarmbook tests tools benchmarks -name __pycache__ -type d -prune -exec rm -rf {} +
 
 .PHONY: release
@@ -203,10 +223,14 @@ lock: $(READY)
 audit: $(DEV) ## check the locked dependencies for known vulnerabilities with pip-audit
 	@$(BIN)/python tools/audit.py $(AUDIT)
 
+define require_python
+	@$(PYTHON) -c 'import sys; sys.exit(not (3, 10) <= sys.version_info < (3, 15))' 2>/dev/null || { echo "the locked packages need Python 3.10 to 3.14 as $(PYTHON); another one: make PYTHON=python3.12 ..."; exit 2; }
+	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { echo "$(PYTHON) lacks venv: apt-get install python3-venv"; exit 2; }
+endef
+
 # Only the runtime dependencies, so that the first `make run` starts quickly. Tests and checks install their own.
 $(READY): pyproject.toml requirements/run.txt
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null || { echo "swarmbook needs Python 3.10 or newer as $(PYTHON); another one: make PYTHON=python3.12 ..."; exit 2; }
-	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { echo "$(PYTHON) lacks venv: apt-get install python3-venv"; exit 2; }
+	$(require_python)
 	@echo "setting up .venv"
 	@$(PYTHON) -m venv .venv
 	@tools/install.sh $(@D) requirements/run.txt
@@ -215,7 +239,7 @@ $(READY): pyproject.toml requirements/run.txt
 	@touch $@
 
 $(BOOK): pyproject.toml requirements/book.txt
-	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { echo "$(PYTHON) lacks venv: apt-get install python3-venv"; exit 2; }
+	$(require_python)
 	@echo "setting up .venv-book"
 	@$(PYTHON) -m venv .venv-book
 	@tools/install.sh $(@D) requirements/book.txt

@@ -174,10 +174,13 @@ def test_no_file_contains_a_registry_address(root: Path) -> None:
         )
 
 
-def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(root: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize("target", ["run", "book"])
+def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(
+    root: Path, tmp_path: Path, target: str
+) -> None:
     """A script simulates the interpreter. When called with `-c`, the script exits as Python 3.9 would."""
     (tmp_path / "requirements").mkdir()
-    for name in ("pyproject.toml", "requirements/run.txt", "Makefile"):
+    for name in ("pyproject.toml", f"requirements/{target}.txt", "Makefile"):
         (tmp_path / name).write_text((root / name).read_text())
     old = tmp_path / "python"
     for script, words in (
@@ -187,7 +190,7 @@ def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(root: Pa
         old.write_text(f"#!/bin/sh\n{script}\n")
         old.chmod(0o755)
         done = subprocess.run(
-            ["make", "run", f"PYTHON={old}"], cwd=tmp_path, capture_output=True, text=True, check=False
+            ["make", target, f"PYTHON={old}"], cwd=tmp_path, capture_output=True, text=True, check=False
         )
         assert done.returncode == 2
         assert words in done.stdout
