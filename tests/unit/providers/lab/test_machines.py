@@ -12,7 +12,6 @@ from docker.errors import APIError
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ForeignData, WorldError
 from swarmbook.docker.api import Engine
-from swarmbook.providers.lab import privileges
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.testing.errors import raises
 

@@ -1,0 +1,23 @@
+# Runs the README's commands, unchanged, on a hosted runner. Checked with actionlint; it has never run on GitHub.
+name: quick start
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  quick-start:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: make run
+      - run: make destroy
+      - run: make test
