@@ -24,6 +24,7 @@ VERSION_FILE = ".swarmbook.json"
 #: The folder that holds a copy of each file that an upgrade replaced or removed.
 _BACKUP_FOLDER = ".swarmbook-backup"
 _SHIPPED_PATTERNS = (
+    "examples/*.crt",
     "examples/*.ipynb",
     "examples/*.py",
     "examples/*.yaml",

@@ -21,7 +21,7 @@ from swarmbook.model.checks import Check
 _MODULES = {"loop": "/proc/devices", "btrfs": "/proc/filesystems"}
 _ALTERNATIVES = "run the lab in a Linux virtual machine, or use provider: generic"
 _UID_MAP = Path("/proc/self/uid_map")
-RUNBOOK_WITHOUT_LAB = "swarmbook run examples/certificate_expiry.ipynb"
+RUNBOOK_WITHOUT_LAB = "swarmbook run examples/certificate_expiry.ipynb -p 'files=[examples/sample.crt]'"
 
 
 def lab_host_problem(engine: Info | None, system: str, missing: Collection[str]) -> tuple[str, str] | None:

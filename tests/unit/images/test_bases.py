@@ -16,7 +16,7 @@ CAUSE = "toomanyrequests"
 def engine(monkeypatch):
     client = Mock()
     client.images.pull.side_effect = APIError("429", explanation=CAUSE)
-    monkeypatch.setattr(Engine, "has_image", lambda _, name: name == "swarmbook/base:trixie")
+    monkeypatch.setattr(Engine, "has_image", lambda _, name: name == f"{bases.PREFIX}base:trixie")
     monkeypatch.setattr(Engine, "image_layers_hash", lambda *_: "a" * 64)
     monkeypatch.setattr("shutil.which", lambda _: None)
     return Engine(client, "here")
@@ -34,7 +34,7 @@ def test_a_users_base_image_is_never_replaced(engine, image):
 
 @pytest.mark.parametrize("image", ["debian:trixie-slim", "library/debian:13"])
 def test_debians_image_is_replaced_by_the_same_release(engine, image):
-    assert bases.find_base(engine, image) == bases.Base("swarmbook/base:trixie-aaaaaaaaaaaa", pulled=False)
+    assert bases.find_base(engine, image) == bases.Base(f"{bases.PREFIX}base:trixie-aaaaaaaaaaaa", pulled=False)
 
 
 def test_the_cause_is_shown_if_debian_cannot_be_bootstrapped_either(engine):

@@ -1,0 +1,41 @@
+"""A missing optional program skips a test, unless skips are forbidden. Other failures stay failures."""
+
+import subprocess
+import sys
+from xml.etree import ElementTree
+
+import pytest
+
+SAMPLE = """
+import subprocess, pytest
+
+@pytest.fixture
+def repository():
+    subprocess.run(["restic"])
+
+def test_fixture(repository): pass
+
+def test_call(): subprocess.run(["zsh"])
+
+@pytest.mark.needs("age")
+def test_marker(): pass
+
+def test_unlisted_program(): subprocess.run(["misspelled"])
+"""
+
+
+@pytest.mark.parametrize(("forbidden", "skipped"), [("0", 3), ("1", 0)])
+def test_only_optional_programs_cause_skips(root, tmp_path, forbidden, skipped):
+    (tmp_path / "test_sample.py").write_text(SAMPLE)
+    environment = {
+        "PATH": str(tmp_path),
+        "PYTHONPATH": str(root),
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+        "SWARMBOOK_NO_SKIPS": forbidden,
+    }
+    command = [sys.executable, "-m", "pytest", "-p", "tests.skips", "--junitxml=results.xml"]
+    result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
+    counts = ElementTree.parse(tmp_path / "results.xml").find("testsuite").attrib
+    assert int(counts["skipped"]) == skipped
+    assert int(counts["failures"]) + int(counts["errors"]) == 4 - skipped
+    assert "tools/needs.sh restic" in result.stdout
