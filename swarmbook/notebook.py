@@ -132,9 +132,10 @@ def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:
     named = namespace.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
     names = [named, Path(named).name] if named else [namespace.get("PAPERMILL_INPUT_PATH")]
     if not any(names):
-        with contextlib.suppress(OSError):
-            parent = Path(f"/proc/{os.getppid()}")
-            words = os.fsdecode((parent / "cmdline").read_bytes()).split("\0")
+        import psutil
+
+        with contextlib.suppress(OSError, psutil.Error):
+            words = psutil.Process(os.getppid()).cmdline()
             if any(Path(word).name == "papermill" for word in words[:3]):
                 names = [word for word in words if word.endswith(".ipynb")][:1]
     return next((Path(name).absolute() for name in names if name and Path(name).is_file()), None)
