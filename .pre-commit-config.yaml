@@ -1,4 +1,4 @@
-# Runs the checks of `make check` before each commit, using its .venv. See CONTRIBUTING.md.
+# Runs the linters of `make check` before each commit, using its .venv. See CONTRIBUTING.md.
 repos:
   - repo: local
     hooks:
