@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import nbformat
+import pytest
 from click.testing import CliRunner
 from jupyter_client.manager import start_new_kernel
 
@@ -39,6 +40,7 @@ def write(home: Path, name: str, step: str) -> Path:
     return path
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_grades_uses_the_first_solution_and_rejects_edited_records(tmp_path, monkeypatch):
     home, folder = tmp_path / "learner", tmp_path / "submissions"
     (home / "params").mkdir(parents=True)

@@ -19,6 +19,12 @@ from swarmbook.model.phases import PHASES
 
 ROOT = Path(__file__).parents[2]
 NUMBER, NOTEBOOK = "00", "00_start_here.ipynb"
+#: Lets the check of the prerequisites pass on a computer that cannot run a lab.
+WITHOUT_LAB_REQUIREMENTS = """
+from unittest.mock import patch
+patch("swarmbook.providers.lab.provider.LabProvider.prerequisites", return_value=[]).start()
+patch.multiple("swarmbook.phases.start.prerequisites", _MIN_DISK_BYTES=0, _MIN_MEMORY_BYTES=0).start()
+"""
 
 
 @pytest.fixture
@@ -38,12 +44,14 @@ def run_cell(root: Path) -> Iterator[Callable[[str], str]]:
     def run(source: str) -> str:
         return str(client.execute_interactive(source, timeout=120, output_hook=lambda _: None)["content"]["status"])
 
+    assert run(WITHOUT_LAB_REQUIREMENTS) == "ok"
     yield run
     client.stop_channels()
     if manager.is_alive():
         manager.shutdown_kernel()
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[[str], str]) -> None:
     cells = [cell.source for cell in nbformat.read(root / "notebooks" / NOTEBOOK, 4).cells if cell.cell_type == "code"]
     parameters, bootstrap, picture, prerequisites, *_ = cells

@@ -166,6 +166,7 @@ def test_a_second_person_approves_a_destructive_plan(home):
     assert "explain approved-another-plan" in cli_in_process("run --plan other.json", 2)
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_a_notebook_is_run_and_resumed_by_its_path(home):
     (home / "work").mkdir()
     path = write(home / "work/probe.ipynb", "limit: float = 1.0", OPEN, "assert open('go').read() == str(limit)")
@@ -184,6 +185,7 @@ def test_the_batch_command_runs_a_user_notebook_after_approval(home):
     assert not (home / "marker").exists() and read_record(newest()).reason == "OPS-9"
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_running_a_runbook_with_plain_papermill_writes_a_run_record(home):
     command = [Path(sys.executable).with_name("papermill"), "notebooks/40_mark.ipynb", "out.ipynb"]
     subprocess.run([*command, "-f", "params/shop.yaml", "-p", "level", "3"], check=True, capture_output=True)
@@ -193,6 +195,7 @@ def test_running_a_runbook_with_plain_papermill_writes_a_run_record(home):
     cli_in_process(f"audit {newest()}")
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_an_interactive_notebook_is_recorded_under_its_own_name(home):
     """The notebook passes a built-in notebook's number to open_book, and only its second step is run."""
     opening, check = OPEN.replace('"40"', '"05"'), STEPS[3]

@@ -137,6 +137,7 @@ WORDS = (
 )  # fmt: skip
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_a_legacy_secret_that_equals_a_built_in_name_does_not_corrupt_the_record(
     book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

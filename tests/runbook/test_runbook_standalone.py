@@ -115,6 +115,7 @@ def test_notebook_parameters_with_built_in_names_keep_their_values_through_plan_
     assert Path("values").read_text() == planned
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_verify_with_unknown_effects_is_flagged_and_fails_the_second_approver_audit():
     cli("verify report.ipynb -p month=1999-01")
     record = last("report")
@@ -126,6 +127,7 @@ def test_verify_with_unknown_effects_is_flagged_and_fails_the_second_approver_au
     assert json.loads(cli(f"audit {record.folder} --require-second-approver --json", 1))["code"] == "approval-missing"
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_a_runbook_keeps_its_defaults_and_warns_about_steps_that_did_nothing():
     Path("prices.yaml").write_text("cluster: prices\nwith_notebooks: [40]\n")
     write(

@@ -21,6 +21,7 @@ from swarmbook.images import releases
 from swarmbook.images.pins import download_notice, pin, recipe_of
 from swarmbook.images.releases import DEFAULT_VERSION, dockerfile_and_arguments, is_reachable
 from swarmbook.params import Params
+from tests.skips import require_programs
 
 VERSION = "1.22.5"
 SUMS = f"consul_{VERSION}_SHA256SUMS"
@@ -64,6 +65,7 @@ class Signer:
 
 @pytest.fixture(scope="module")
 def signers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Signer, Signer]]:
+    require_programs("gpg", "gpgv", "curl", "unzip")
     folder = tmp_path_factory.mktemp("gpg")
     both = Signer(folder / "a", "hashicorp"), Signer(folder / "b", "stranger")
     yield both

@@ -179,6 +179,7 @@ def test_the_written_parameter_file_is_valid(home: Path) -> None:
     assert done.exit_code == 0 and "ssh_key_file" in done.stderr
 
 
+@pytest.mark.needs("ssh")
 def test_the_ansible_export_uses_the_same_ssh_settings_as_swarmbook(cluster: Cluster, home: Path) -> None:
     (home / "lab.yaml").write_text("cluster: lab\nnodes: [sw1, sw2]\nswarm_managers: 1\n")
     code, output = cli("export", str(home / "lab.yaml"), "--as", "ansible")

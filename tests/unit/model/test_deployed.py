@@ -129,6 +129,7 @@ def folder(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Path:
     return path
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_a_step_records_its_deployed_software_only_if_its_checks_pass(
     cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import swarmbook
+from tests.skips import require_programs
 
 MODULES = sorted(
     module.name for module in pkgutil.walk_packages(swarmbook.__path__, "swarmbook.") if "__main__" not in module.name
@@ -45,6 +46,8 @@ EXAMPLES = examples()
 
 @pytest.mark.parametrize("name", sorted(EXAMPLES))
 def test_a_docstring_example_passes(name: str, root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    if name == "swarmbook.record.audit.audit":
+        require_programs("ssh-keygen")
     monkeypatch.chdir(root)
     # Names that examples may use without importing them.
     from swarmbook.base.codes import Code

@@ -24,6 +24,8 @@ from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
+pytestmark = pytest.mark.needs("ssh-keygen")
+
 Recorded = Callable[..., Path]
 SIGNER_FILES = ("clusters/lab/allowed_signers", "clusters/.records/lab/allowed_signers")
 NOTEBOOK = "02_post_provision.ipynb"
@@ -233,6 +235,7 @@ def test_a_signature_that_is_missing_truncated_or_made_with_another_key_is_detec
     assert_finding(run, "manifest.json.sig", "changed")
 
 
+@pytest.mark.needs("git")
 def test_allowed_signers_come_from_the_environment_or_git(
     run: Path, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

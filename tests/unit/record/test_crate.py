@@ -11,6 +11,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from swarmbook.model.deployed import Material, MaterialKind
 from swarmbook.model.record import Record
 from swarmbook.record import crate
@@ -80,6 +82,7 @@ def run_blocks(root: Path, folder: Path) -> list[subprocess.CompletedProcess[str
     ]
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_the_documented_commands_verify_a_run(cluster: Cluster, recorded: Recorded, root: Path) -> None:
     folder = recorded(cluster, signing=SigningKey(cluster))
     key, signature, files, statement = run_blocks(root, folder)
@@ -89,6 +92,7 @@ def test_the_documented_commands_verify_a_run(cluster: Cluster, recorded: Record
     assert files.stdout == statement.stdout == ""
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_the_documented_verification_commands_detect_a_modified_run(
     cluster: Cluster, recorded: Recorded, root: Path
 ) -> None:

@@ -34,6 +34,8 @@ from swarmbook.record.manifest import build_manifest
 from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
 
+pytestmark = pytest.mark.needs("ssh-keygen")
+
 Recorded = Callable[..., Path]
 FIRST, SECOND, THIRD = (f"2026-11-23T15-0{minute}-00Z" for minute in range(3))
 PARAMETERS = Params(nodes=["sw1", "sw2"], swarm_managers=1).model_dump(exclude={"confirm"})

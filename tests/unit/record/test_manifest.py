@@ -24,6 +24,8 @@ from swarmbook.record.signing import BadSignature, CannotSign, SigningKey, finge
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
+pytestmark = pytest.mark.needs("ssh-keygen")
+
 Recorded = Callable[..., Path]
 
 
@@ -201,6 +203,7 @@ def test_an_explicitly_given_signing_key_takes_precedence(
         SigningKey(cluster, str(home / "none"))
 
 
+@pytest.mark.needs("git")
 def test_the_signing_key_of_git_is_used(cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     public = key(home / "a")
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(home / "gitconfig"))

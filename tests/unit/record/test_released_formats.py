@@ -51,6 +51,7 @@ def test_a_saved_run_exists_for_each_format() -> None:
     assert [path.name for path in RUNS] == [f"run-format-{number + 1}" for number in range(ledgers.FORMAT)]
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_a_saved_run_passes_the_audit(run: Path, home: Path) -> None:
     number = _format(run)
     report = audit(run, home, str(KEPT / f"run-format-{number}.allowed_signers"))

@@ -19,6 +19,8 @@ from swarmbook.record.signing import BadSignature, CannotSign, SigningKey, allow
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 
+pytestmark = pytest.mark.needs("ssh-keygen")
+
 KEPT = Path(__file__).parents[1] / "kept"
 
 
@@ -80,6 +82,7 @@ def test_the_cluster_name_of_an_untrusted_run_is_not_used_as_a_path(home: Path, 
     assert allowed_signers(home, name) == []
 
 
+@pytest.mark.needs("git")
 def test_allowed_signers_come_from_git_the_cluster_or_an_explicit_file(
     cluster: Cluster, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

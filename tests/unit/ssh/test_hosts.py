@@ -179,6 +179,7 @@ def test_a_signal_exit_code_counts_as_a_killed_command(fleet: Callable[..., Flee
         fleet()["sw1"].run(f"echo half an answer; exit {code}", check=False)
 
 
+@pytest.mark.needs("ps")
 def test_a_connection_lost_during_a_command_is_an_error(fleet: Callable[..., Fleet]) -> None:
     host = fleet()["sw1"]
     with raises(Code.CONNECTION_BROKE, "sw1"):

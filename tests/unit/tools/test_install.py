@@ -31,6 +31,7 @@ class Sandbox:
         # Ignore this computer's settings, which may name another index.
         environment = {key: value for key, value in os.environ.items() if not key.startswith(("PIP_", "UV_"))}
         environment |= {"PIP_CONFIG_FILE": os.devnull, "PIP_FIND_LINKS": index, "PIP_RETRIES": "0"}
+        environment |= {"PIP_NO_CACHE_DIR": "1"}  # pip warns if the home directory is not writable
         environment |= {"UV_NO_CONFIG": "1", "UV_NO_CACHE": "1", "UV_OFFLINE": "1", "UV_FIND_LINKS": index}
         # Point the proxy at a closed port, because pip would also query PyPI.
         environment |= {"https_proxy": "http://127.0.0.1:1", "no_proxy": ""}

@@ -27,6 +27,7 @@ def run(root: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_the_site_accepts_an_intact_run_record_and_refuses_a_modified_record(run: Path) -> None:
     assert require_audited([run]) == (run,)
     with (run / "summary.json").open("a") as file:
@@ -50,6 +51,7 @@ def test_a_notebook_page_shows_results_if_a_run_has_them(root: Path, run: Path) 
     assert "```{note}" not in notebook(missing, [])
 
 
+@pytest.mark.needs("ssh-keygen")
 def test_the_run_page_links_to_copied_files_that_pass_the_audit(run: Path, tmp_path: Path) -> None:
     page = run_page([run])
     assert "[02](notebooks/02_post_provision.ipynb)" in page and "failed in" in page and "SHA256:" in page

@@ -35,6 +35,7 @@ def test_the_plan_labels_unlabelled_nodes_and_deploys_the_anchor_if_needed(
     assert all(check.ok for check in anchor.verify(DESIRED, observed)) is not bool(changes)
 
 
+@pytest.mark.needs("pkill")
 def test_the_anchor_exits_on_sigterm() -> None:
     """If it ignored SIGTERM, the engine would wait ten seconds whenever the anchor is removed."""
     command = DESIRED.document["services"]["anchor"]["entrypoint"]
