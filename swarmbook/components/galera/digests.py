@@ -317,7 +317,8 @@ def _read_snapshot(book: Book, selection: str, timeout_s: float) -> dict[str, Me
             barrier=barrier, wait=wait("IS_USED_LOCK('{barrier}') IS NOT NULL", seconds), seconds=3 * seconds
         ),
         snapshot=_START_SNAPSHOT_SQL.format(barrier=barrier, wait=wait(_BARRIER_IS_BLOCKED, 2 * seconds)),
-        end=f"COMMIT//\n{_FINAL_DDL_COUNT}",
+        # COMMIT would write the savepoint to this member's binary log, under a GTID that no other member has.
+        end=f"ROLLBACK//\n{_FINAL_DDL_COUNT}",
     )
 
     def run_session(node: str) -> MemberDigests:
