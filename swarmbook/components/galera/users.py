@@ -27,6 +27,11 @@ ED25519, NATIVE = "ed25519", "mysql_native_password"
 _SSL_TYPE_SUBJECT = 3
 #: MariaDB's placeholder hash, which matches no password.
 _INVALID_HASH = "invalid"
+#: A needless ACCOUNT UNLOCK could replicate to the source of a migration, whose account of this name must stay locked.
+_UNLOCK_IF_LOCKED = """SET @unlock = IF(EXISTS (SELECT 1 FROM mysql.global_priv
+  WHERE User = '{name}' AND Host = '%' AND JSON_EXTRACT(Priv, '$.account_locked') = 'true'),
+  'ALTER USER `{name}`@`%` ACCOUNT UNLOCK', 'DO 0');
+EXECUTE IMMEDIATE @unlock;"""
 
 
 @dataclass(frozen=True)
@@ -174,7 +179,8 @@ def account_statements(logins: Mapping[str, Login], to_drop: Sequence[str]) -> s
         )
         sql += [
             f"CREATE USER IF NOT EXISTS '{name}'@'%' {authentication};",
-            f"ALTER USER '{name}'@'%' {authentication} ACCOUNT UNLOCK;",
+            f"ALTER USER '{name}'@'%' {authentication};",
+            _UNLOCK_IF_LOCKED.format(name=name),
         ]
         if login.schema is not None:
             # Escape `_`, which GRANT treats as a wildcard.

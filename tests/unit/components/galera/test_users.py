@@ -109,7 +109,7 @@ def test_account_statements_create_the_accounts_without_sending_passwords(open_b
         "the verifier has privileges on its own schema only"
     )
     assert "TO 'my_app'" not in sql, "setting a password leaves the grants unchanged"
-    assert "ALTER USER 'dba'@'%' IDENTIFIED BY '' REQUIRE SUBJECT '/CN=galera.dba' ACCOUNT UNLOCK;" in sql
+    assert "ALTER USER 'dba'@'%' IDENTIFIED BY '' REQUIRE SUBJECT '/CN=galera.dba';" in sql
     assert "GRANT ALL PRIVILEGES ON *.* TO 'dba'@'%' WITH GRANT OPTION;" in sql and sql.count("*.*") == 1
     password = book.cluster.secret("galera-password").reveal()
     assert password not in sql and password_hash(ED25519, Secret("p", password)) in sql
