@@ -85,10 +85,11 @@ def archived(book: Book, patience_s: float) -> list[Check]:
 
 def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[Coverage]:
     """Return the backups from which the archived logs can be replayed, oldest first."""
-    backups = contents.until(datetime.now(timezone.utc)).snapshots
-    coverages = coverage_of(backups, contents.segments, owner_of(book))
-    if usable := base_backups(coverages, log, book.params.archive_days):
-        return usable
+    # A backup that is dated in the future is used only if there is no other.
+    for backups in (contents.until(datetime.now(timezone.utc)).snapshots, contents.snapshots):
+        coverages = coverage_of(backups, contents.segments, owner_of(book))
+        if usable := base_backups(coverages, log, book.params.archive_days):
+            return usable
     own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]
     raise OutOfOrder(
         "the archive requires a base backup, and none is usable",
