@@ -1,6 +1,6 @@
 """Compare `swarmbook alter` and `swarmbook migrate --dump` with a plain ALTER TABLE and a piped dump.
 
-Usage: python -m benchmarks.schema [--only alter import cutover] [--gb 1] [--params FILE]
+Usage: python -m benchmarks.schema [--only alter index import cutover] [--gb 1] [--params FILE]
 
 Without --params, it builds a temporary lab. The cutover is compared with a failover after a killed writer.
 """
@@ -49,13 +49,18 @@ def _seconds(action: Callable[[], object]) -> float:
     return time.monotonic() - started
 
 
-def _longest_pause(lab: DrillLab, action: Callable[[], object], first: Callable[[str], object] | None = None) -> float:
+def _longest_pause(
+    lab: DrillLab,
+    action: Callable[[], object],
+    first: Callable[[str], object] | None = None,
+    statement: str = "INSERT INTO beat VALUES ()",
+) -> float:
     """Return the longest time between two commits during an action. They go to ``first`` until it fails."""
     commits, done, connector = [time.monotonic()], threading.Event(), role_connectors(lab.book, "writer")[0]
 
     def insert(query: Callable[[str], object]) -> None:
         while not done.wait(0.02):
-            query("INSERT INTO beat VALUES ()")
+            query(statement)
             commits.append(time.monotonic())
 
     def write() -> None:
@@ -77,13 +82,31 @@ def _longest_pause(lab: DrillLab, action: Callable[[], object], first: Callable[
     return max(after - before for before, after in itertools.pairwise([*commits[1:], time.monotonic()]))
 
 
-def _alter(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
-    insert = "INSERT INTO t SELECT seq + {}, seq, REPEAT('x', 180) FROM seq_1_to_20000"
+def _compare_pauses(lab: DrillLab, options: argparse.Namespace, online: str, plain: str) -> tuple[float, float]:
+    """Return the longest pauses of a statement through swarmbook, and of an equivalent plain statement."""
+    insert = "INSERT INTO t SELECT seq + {}, seq, CONCAT(MD5(RAND()), REPEAT('x', 148)) FROM seq_1_to_20000"
     rows = map(insert.format, range(0, 10**6, 20_000))
-    lab.sql(lab.writer, ";".join([_BEAT, f"CREATE TABLE t {_TABLE}", *rows]))
+    lab.sql(lab.writer, ";".join([f"CREATE TABLE t {_TABLE}", *rows]))
     _wait_for_readers(lab)
-    online = _longest_pause(lab, lambda: _swarmbook("alter", options.params, "ALTER TABLE t MODIFY k BIGINT NOT NULL"))
-    return online, _longest_pause(lab, lambda: lab.sql(lab.writer, "ALTER TABLE t MODIFY k INT NOT NULL"))
+    write = "UPDATE t SET k = k + 1 WHERE id = 1"
+
+    def alter() -> None:
+        seconds = _seconds(lambda: _swarmbook("alter", options.params, online))
+        print(f"{online}: finished in {seconds:.1f} s", flush=True)
+
+    pause = _longest_pause(lab, alter, statement=write)
+    _wait_for_readers(lab)
+    return pause, _longest_pause(lab, lambda: lab.sql(lab.writer, plain), statement=write)
+
+
+def _alter(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
+    change = "ALTER TABLE t MODIFY k {} NOT NULL"
+    return _compare_pauses(lab, options, online=change.format("BIGINT"), plain=change.format("INT"))
+
+
+def _index(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
+    change = "CREATE INDEX {} ON t (word(200))"
+    return _compare_pauses(lab, options, online=change.format("online"), plain=change.format("plain"))
 
 
 def _dump(gb: float) -> Iterator[str]:
@@ -145,7 +168,7 @@ def _clear(lab: DrillLab) -> None:
 
 def main() -> None:
     """Print each measurement, its baseline and their ratio."""
-    measurements = {"alter": _alter, "import": _import, "cutover": _cutover}
+    measurements = {"alter": _alter, "index": _index, "import": _import, "cutover": _cutover}
     parser = argparse.ArgumentParser(prog="python -m benchmarks.schema")
     parser.add_argument("--only", nargs="+", choices=measurements, default=list(measurements))
     parser.add_argument("--gb", type=float, default=1.0, help="size of the dump")
