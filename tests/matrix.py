@@ -116,6 +116,8 @@ EXCLUDED = {
     "migrate_ca",
     "migrate_databases",
     "migrate_stage",
+    "migrate_again",
+    "alter_again",
     "alter_sql",
     "alter_file",
     "alter_database",

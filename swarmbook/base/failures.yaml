@@ -644,25 +644,26 @@ writer-not-synced:
 dump-invalid:
   title: A dump is truncated or unreadable
   codes: [dump-invalid]
-  means: swarmbook reads the whole dump before it loads any of it. The file is incomplete, or has a statement that dump programs do not write.
+  means: swarmbook reads the whole dump before it loads any of it. The file is incomplete, or has a statement that an import does not run.
   fix: |
-    Create the dump again, and check the exit code of the dump program.
+    Create the dump again, and check the exit code of the dump program. `docs/migrate.md` lists the refused statements.
   test: tests/live/test_migrate.py::test_an_import_is_complete_only_after_its_last_statement
 
 copy-differs:
-  title: Migrated rows differ from the source
+  title: A copy differs from the original
   codes: [copy-differs]
-  means: A table was written to during an offline copy, or a change bypassed the source's binary log.
+  means: The rows or definitions of a migrated database, or of the copy for a schema change, are not as expected. The original was not changed.
   fix: |
-    Stop those writes, and copy the data again, as the error describes.
+    For a migration, stop any writes that bypass it, and copy the data again, as the error describes.
+    For a schema change, repeat the command, or avoid the copy by accepting a pause with `--max-pause`.
   test: tests/live/test_migrate.py::test_a_cutover_from_11_8_is_refused_until_it_is_safe
 
 source-writable:
   title: The source of a migration cannot be made read-only
   codes: [source-writable]
-  means: Administrators and replication ignore `read_only`. Their writes after the cutover would not reach the cluster.
+  means: The cutover cannot stop replication into the source, or a client that uses the migration's login or the local root account. Their later writes would not reach the cluster.
   fix: |
-    Run `SET sql_log_bin = 0` on the source. In that session, lock the named accounts, or revoke `READ_ONLY ADMIN` from them.
+    Stop those writes. To give the application an account of its own, first run `SET sql_log_bin = 0` in your session on the source.
   test: tests/live/test_migrate.py::test_a_cutover_from_11_8_is_refused_until_it_is_safe
 
 alter-refused:

@@ -34,9 +34,7 @@ def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> N
 @click.command(epilog=example("swarmbook migrate params/lab.yaml --from migrator@db.example.com --password env:OLD"))
 @overrides_option
 @with_parameters
-@click.option(
-    "--dump", "migrate_dump", type=click.Path(dir_okay=False), help="Import this dump, which may be compressed."
-)
+@click.option("--dump", "migrate_dump", type=click.Path(), help="Import this dump, which may be compressed.")
 @click.option(
     "--from",
     "migrate_from",
@@ -60,6 +58,7 @@ def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> N
     type=click.Choice(get_args(Params.model_fields["migrate_stage"].annotation)),
     help="What to do with the source.  [default: assess]",
 )
+@click.option("--again", "migrate_again", is_flag=True, default=None, help="Start a finished import or copy over.")
 @approval_options
 @record_options
 @json_option
@@ -68,7 +67,8 @@ def migrate(params: Params, **options: Any) -> None:
 
     With --from, the stage `assess` reports what would break on Galera, and needs no cluster. `copy` copies a MariaDB
     or MySQL server that receives no writes. `replicate` copies a live MariaDB server and follows it, until `cutover`
-    moves the writes to the cluster or `abandon` ends the migration. The command runs notebook 14.
+    moves the writes to the cluster or `abandon` ends the migration. After a cutover, `back` returns the writes to the
+    source. The command runs notebook 14.
     """
     _run_notebook("migrate", params, options)
 
@@ -87,13 +87,17 @@ def migrate(params: Params, **options: Any) -> None:
     help="The longest acceptable write pause.  [default: 1]",
 )
 @click.option("--try", "alter_trial", flag_value="run", default=None, help="Only time the change on the latest backup.")
+@click.option(
+    "--again", "alter_again", is_flag=True, default=None, help="Also run the statements that have already run."
+)
 @approval_options
 @record_options
 @json_option
 def alter(params: Params, **options: Any) -> None:
     """Change the schema without a long write pause.
 
-    Instant and short statements run directly, and long ones through pt-online-schema-change. A statement that is
-    neither short nor safe to copy is refused unless --max-pause allows it. The command runs notebook 15.
+    Instant and short statements run directly. An index is built on one member at a time, and other long changes run
+    on a copy, which is compared with the original. A statement that has no safe method is refused unless --max-pause
+    allows it. The command runs notebook 15.
     """
     _run_notebook("alter", params, options)

@@ -55,6 +55,8 @@ class Action(str, Enum):
     COPY_DATABASES = "copy-databases", Fields.source, Fields.details
     REPLICATE = "replicate", Fields.source
     CUT_OVER = "cut-over", Fields.source, Fields.details
+    COMPARE = "compare", Fields.name
+    GO_BACK = "go-back", Fields.source, Fields.details
     ABANDON_MIGRATION = "abandon-migration", Fields.source
     REMOVE_COPY = "remove-copy", Fields.table
     # Here label is the statement's ID, name is its text, and seconds is the longest write pause.

@@ -114,7 +114,7 @@ class Params(BaseModel):
     )
     lab_base_image: Image = _param(
         "debian:trixie-slim",
-        "01 03 04 05 06 07 11 12 15 20 21 22 23 24 25 26 27 91",
+        "01 03 04 05 06 07 11 12 14 15 20 21 22 23 24 25 26 27 91",
         "base image for the Docker images that swarmbook builds; an official Debian image is created with mmdebstrap if it cannot be pulled",
     )
     ssh_key_file: LocalPath = _param(
@@ -345,8 +345,8 @@ class Params(BaseModel):
     verify_deep: bool = _param(False, "08", "compare all table contents between the members during verification")
     verify_timeout: int = _param(
         14400,
-        "07 08",
-        "timeout for the verify_deep comparison, and for converting a table to InnoDB, in seconds",
+        "07 08 15",
+        "timeout for comparing the members' rows, and for converting a table to InnoDB, in seconds",
         ge=60,
         le=604800,
     )
@@ -358,7 +358,7 @@ class Params(BaseModel):
     mariadb_buffer_pool: Size = _param("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _param(
         [],
-        "07 11 12 15 25 26 27 28",
+        "07 11 12 14 15 25 26 27 28",
         "additional server settings, each as NAME=VALUE or file:my.cnf; settings that would break the cluster are refused",
     )
     mariadb_binlog_days: int = _param(
@@ -494,9 +494,10 @@ class Params(BaseModel):
         "", "14", "CA file for verifying the source; empty: unverified TLS, if it is offered"
     )
     migrate_databases: list[DatabaseName] = _param([], "14", "databases to migrate; empty: all")
-    migrate_stage: Literal["assess", "copy", "replicate", "cutover", "abandon"] = _param(
-        "assess", "14", "what to do with migrate_from: assess, copy, replicate, cutover or abandon"
+    migrate_stage: Literal["assess", "copy", "replicate", "cutover", "back", "abandon"] = _param(
+        "assess", "14", "what to do with migrate_from: assess, copy, replicate, cutover, back or abandon"
     )
+    migrate_again: bool = _param(False, "14", "start a finished import or copy over; requires DESTROY")
     alter_sql: Sql = _param("", "15", "statements of a schema change")
     alter_file: LocalPath = _param("", "15", "file with the statements of a schema change")
     alter_database: OptionalDatabaseName = _param(
@@ -506,6 +507,7 @@ class Params(BaseModel):
     alter_trial: Literal["optional", "required", "run"] = _param(
         "optional", "15", "whether a trial on a backup is optional or required; run: only run the trial"
     )
+    alter_again: bool = _param(False, "15", "also run the statements that have already run; requires DESTROY")
     standby_of: LocalPath = _param(
         "", "07 08 28", "parameter file of the source cluster that this standby replicates from; empty: not a standby"
     )

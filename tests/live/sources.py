@@ -40,6 +40,14 @@ class Source:
                 pass
             return list(cursor.fetchall())
 
+    def connect(self, user, database):
+        login = {"user": user, "password": PASSWORD.encode(), "autocommit": True, "ssl_disabled": True}
+        return pymysql.connect(host=self.host, port=self.port, database=database, **login)
+
+    def restart(self):
+        subprocess.run(["docker", "restart", "--time=60", self.container], check=True, capture_output=True)
+        self.wait()
+
     def wait(self):
         def answers():
             with contextlib.suppress(pymysql.OperationalError):
@@ -73,7 +81,7 @@ def mariadb(series, address, folder, *options):
     folder.mkdir(exist_ok=True)
     (port,) = free_ports(1)
     script = """common='--no-defaults --user=root --datadir=/source/data --innodb-log-file-size=32M --debug-no-sync'
-        mariadb-install-db $common --skip-test-db --auth-root-authentication-method=normal --skip-name-resolve --force
+        [ -d /source/data ] || mariadb-install-db $common --skip-test-db --auth-root-authentication-method=normal --skip-name-resolve --force
         exec mariadbd $common --socket=/source/socket --pid-file=/tmp/pid --log-error=/source/log --skip-name-resolve "$@" """
     run = [
         "docker",

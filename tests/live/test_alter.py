@@ -44,7 +44,8 @@ def test_a_plan_classifies_each_statement_and_changes_nothing(lab):
     position = root(lab, "SELECT WSREP_LAST_SEEN_GTID()")
     expected = {
         "ALTER TABLE big ADD extra INT, ALGORITHM=COPY": ("instant", ""),
-        "CREATE INDEX i ON big (extra)": ("pt-online-schema-change", ""),
+        "CREATE INDEX i ON big (extra)": ("online index", ""),
+        "ALTER TABLE big MODIFY extra BIGINT": ("pt-online-schema-change", ""),
         "DROP INDEX i ON big": ("instant", ""),
         "ALTER TABLE big RENAME COLUMN extra TO renamed": ("instant", ""),
         "ALTER TABLE big DROP renamed": ("instant", "DESTROY"),

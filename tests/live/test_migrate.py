@@ -22,7 +22,8 @@ from .test_endpoint import NODES, WRITER, agent_status, container, inside, write
 from .writer import ask, connect
 
 pytestmark = pytest.mark.long
-SHOP = r"""CREATE DATABASE app CHARACTER SET utf8mb4; CREATE DATABASE other; USE app;
+SHOP = r"""SET GLOBAL event_scheduler = ON;
+CREATE DATABASE app CHARACTER SET utf8mb4; CREATE DATABASE other; USE app;
 CREATE TABLE other.log (id INT AUTO_INCREMENT PRIMARY KEY);
 CREATE TABLE orders (id INT PRIMARY KEY);
 CREATE TABLE counted (id INT COMMENT 'it''s') ENGINE=MyISAM ROW_FORMAT=FIXED;
@@ -56,12 +57,19 @@ def address(docker_engine):
 @pytest.fixture
 def empty(lab):
     lab.ensure_built()
-    root(lab, "DROP TABLE IF EXISTS swarmbook.following; CREATE OR REPLACE DATABASE app")
+    root(lab, "DROP TABLE IF EXISTS swarmbook.following, swarmbook.journal; CREATE OR REPLACE DATABASE app")
     writer(lab)
 
 
 def root(lab, statements, node=NODES[0]):
-    return inside(lab, node, f"mariadb -N -e {shlex.quote(f'SET wsrep_sync_wait = 7; {statements}')}")
+    return inside(lab, node, f"mariadb -N -e {shlex.quote(f'SET NAMES utf8mb4, wsrep_sync_wait = 7; {statements}')}")
+
+
+def everywhere(lab, query):
+    """Assert that a query has the same result on every member, and return that result."""
+    results = {root(lab, f"USE app; {query}", node) for node in NODES}
+    assert len(results) == 1, results
+    return results.pop()
 
 
 def app(lab, statement):
@@ -153,13 +161,20 @@ def test_mysql_is_copied_offline_or_imported(lab, empty, tmp_path, series):
     members = [container(lab, node) for node in NODES]
     with sources.mysql(series, tmp_path) as source:
         prepared(source, "SELECT, SHOW VIEW, TRIGGER, EVENT")
+        source.root(
+            "CREATE TABLE app.words (id INT /*!80023 INVISIBLE */, word CHAR(9) PRIMARY KEY) CHARSET utf8;"
+            "INSERT INTO app.words (word) VALUES ('Buße'), ('Busse')"
+        )
+        words = "SELECT * FROM app.words WHERE word = 'Busse'"
         migrate(lab, source, "replicate").refused(2, "--stage copy")
         migrate(lab, source, "copy").expect(0)
+        assert app(lab, words) == source.root(words)
         assert app(lab, "SELECT MAX(f + 0e0) FROM `o``dd é`") == [(1234567,)]
         assert_usable(lab, source)
         (file := tmp_path / "all.sql.gz").write_bytes(gzip.compress(source.dump("--databases", "mysql", "app")))
         lab.book("migrate", "--dump", str(file)).refused(2, "DESTROY", "app.orders")
         lab.book("migrate", "--dump", str(file), "--yes").expect(0)
+        assert app(lab, words) == source.root(words)
         assert_usable(lab, source)
     assert [container(lab, node) for node in NODES] == members
 
@@ -236,12 +251,88 @@ def test_a_cutover_from_11_8_is_refused_until_it_is_safe(lab, empty, address, tm
             migrate(lab, source, "replicate", "--yes").expect(0)
             source.root("SET sql_log_bin = 0; UPDATE app.`o``dd é` SET f = f + 1")
             migrate(lab, source, "cutover", "--yes").refused(3, "app.o`dd é", "swarmbook explain copy-differs")
-            source.root("SET sql_log_bin = 0; UPDATE app.`o``dd é` SET f = f - 1; GRANT READ_ONLY ADMIN ON *.* TO app")
-            migrate(lab, source, "cutover", "--yes").refused(3, "app@%", "swarmbook explain source-writable")
-            source.root("SET sql_log_bin = 0; REVOKE READ_ONLY ADMIN ON *.* FROM app")
+            source.root("SET sql_log_bin = 0; UPDATE app.`o``dd é` SET f = f - 1")
+            with source.connect("migrator", "app"):
+                migrate(lab, source, "cutover", "--yes").refused(3, "migrator", "swarmbook explain source-writable")
             assert source.root("SELECT @@read_only") == [(0,)]
             migrate(lab, source, "cutover", "--yes").expect(0)
         assert_usable(lab, source)
+
+
+def test_a_repeated_copy_compares_rows_and_definitions_again(lab, empty, address, tmp_path):
+    with sources.mariadb("11.8", address, tmp_path, "--default-time-zone=+09:00", "--sql-mode=") as source:
+        source.grant("migrator", "ALL ON *.*")
+        source.root(
+            """CREATE DATABASE app CHARSET latin1; USE app; CREATE FUNCTION charset_of(s TEXT) RETURNS TEXT RETURN CHARSET(s);
+            ALTER DATABASE app CHARSET utf8mb4; CREATE TABLE gone (id INT PRIMARY KEY);
+            CREATE TABLE t (İl INT PRIMARY KEY, mood CHAR(1) NOT NULL DEFAULT '🦭', f FLOAT DEFAULT 1234567);
+            INSERT INTO t (İl) VALUES (1); CREATE EVENT forgotten ON SCHEDULE EVERY 1 SECOND DO DELETE FROM t;
+            SET NAMES utf8mb4 COLLATE utf8mb4_bin; CREATE VIEW v AS SELECT 'a' = 'A' same"""
+        )
+        migrate(lab, source, "copy").expect(0)
+        assert {"different time_zone", "different sql_mode", "dormant events"} <= set(checks(lab))
+        query = "SELECT same, charset_of(''), DEFAULT(mood), DEFAULT(f) + 0e0 FROM t, v"
+        assert everywhere(lab, query).split() == ["0", "latin1", "🦭", "1234567"]
+        assert app(lab, "SELECT STATUS FROM information_schema.EVENTS") == [("DISABLED",)]
+        migrate(lab, source, "copy", "--yes").expect(0, "--again")
+        source.root("ALTER VIEW app.v AS SELECT 7 same; DROP TABLE app.gone")
+        migrate(lab, source, "copy", "--yes").refused(3, "app.v", "app.gone", "--again")
+        source.root("UPDATE app.t SET mood = 'x'")
+        migrate(lab, source, "copy", "--yes").refused(3, "app.t", "mood", "--again")
+        migrate(lab, source, "copy", "--again").refused(2, "DESTROY", "app.gone")
+        migrate(lab, source, "copy", "--again", "--yes").expect(0)
+        assert everywhere(lab, "SELECT same, mood FROM t, v; SHOW TABLES").split() == ["7", "x", "t", "v"]
+
+
+def test_the_assessment_finds_filters_grouped_ids_and_other_databases(lab, empty, address, tmp_path):
+    with sources.mariadb("11.8", address, tmp_path, *LOGGING, "--binlog-do-db=other") as source:
+        migrate(lab, prepared(source), "replicate").refused(2, "binlog_do_db")
+        source.root("CREATE TRIGGER app.logged AFTER DELETE ON app.orders FOR EACH ROW INSERT INTO other.log VALUES ()")
+        migrate(lab, source, "copy", "--database", "other").refused(2, "app.logged", "mariadb_grants")
+        source.root("CREATE TABLE app.t (a INT, b INT AUTO_INCREMENT, PRIMARY KEY (a, b)) ENGINE=MyISAM")
+        migrate(lab, source, "assess").expect(1, "app.logged")
+        assert [check.seen for check in checks(lab).values() if not check.ok] == ["app.t.b"]
+    assert app(lab, "SHOW TABLES") == []
+
+
+def test_only_one_side_accepts_writes_even_after_the_source_restarts(lab, empty, address, tmp_path):
+    event = "SELECT STATUS, DEFINER FROM information_schema.EVENTS"
+    with sources.mariadb("11.8", address, tmp_path, *LOGGING, "--gtid-domain-id=3", "--event-scheduler=ON") as source:
+        prepared(source).root("CREATE USER retired ACCOUNT LOCK")
+        migrate(lab, source, "replicate").expect(0)
+        migrate(lab, source, "cutover").refused(2, "PROMOTE", "app@%", "app.daily", "migrator@%")
+        with source.connect("app", "app") as pooled:
+            migrate(lab, source, "cutover", "--yes").expect(0)
+            with pytest.raises(pymysql.OperationalError):
+                pooled.query("CALL put(1)")
+        source.restart()
+        assert source.root("SELECT @@read_only") == [(0,)]
+        assert source.root(event) == [("DISABLED", "root@localhost")]
+        with pytest.raises(pymysql.OperationalError, match="4151"):
+            source.connect("app", "app")
+        app(lab, "CALL put(2)")
+        migrate(lab, source, "copy", "--again", "--yes").refused(2, "--stage back")
+
+        source.root("SET sql_log_bin = 0; INSERT INTO app.counted VALUES (99)")
+        migrate(lab, source, "back", "--yes").refused(3, "app.counted", "copy-differs")
+        writer(lab)
+        app(lab, "CALL put(3)")
+        source.root("SET sql_log_bin = 0; DELETE FROM app.counted WHERE id = 99")
+        migrate(lab, source, "back", "--yes").expect(0)
+        source.restart()
+        with pytest.raises(pymysql.OperationalError):
+            app(lab, "CALL put(4)")
+        with source.connect("app", "app") as session:
+            session.query("CALL put(5)")
+        assert source.root("SELECT id FROM app.orders") == [(-1,), (2,), (3,), (5,)]
+        assert source.root(event) == [("ENABLED", "root@localhost")]
+        assert source.root("SHOW ALL SLAVES STATUS") == []
+        assert "ACCOUNT LOCK" in source.root("SHOW CREATE USER retired")[0][0]
+        migrate(lab, source, "back").expect(0)
+
+        migrate(lab, source, "replicate", "--yes").expect(0)
+        migrate(lab, source, "cutover", "--yes").expect(0)
+        assert app(lab, "SELECT MAX(id) FROM orders") == [(5,)]
 
 
 def test_the_sources_certificate_is_verified_against_migrate_ca(lab, empty, address, tmp_path):

@@ -34,8 +34,9 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(make_lab, request):
     standby.book("standby", "--take-over", "lost", "--yes").refused(3, "swarmbook explain standby-lags")
     assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
 
+    source.book("alter", "CREATE INDEX online ON kept (number)", "--max-pause", "0").expect(0, "online index")
     write(source, "INSERT INTO kept VALUES (2)")
     standby.book("standby", "--take-over", "switch", "--yes").expect(0)
     assert (takes_writes(source), takes_writes(standby)) == ([], ["s1"])
-    write(standby, "INSERT INTO kept VALUES (3)")
+    write(standby, "INSERT INTO kept SELECT MAX(number) + 1 FROM kept FORCE INDEX (online)")
     assert (rows(source, ["o1"]), rows(standby, ["s1"])) == ([[1, 2]], [[1, 2, 3]])

@@ -126,6 +126,7 @@ def compare_schemas(book: Book) -> list[Check]:
     return _compare(book, "schema", lambda _: read_schemas(book))
 
 
-def compare_contents(book: Book) -> list[Check]:
-    """Check that every InnoDB table has the same rows on all members."""
-    return _compare(book, "table contents", lambda tables: read_contents(book, tables))
+def compare_contents(book: Book, tables: Collection[str] = ()) -> list[Check]:
+    """Check that some InnoDB tables, named as ``database.table``, have the same rows on all members. Default: all."""
+    selected = {f"table {table}" for table in tables}
+    return _compare(book, "table contents", lambda suspects: read_contents(book, suspects or selected))

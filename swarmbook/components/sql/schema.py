@@ -6,6 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from graphlib import TopologicalSorter
 
+from pymysql.converters import escape_string
+
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import SYSTEM_DATABASES, names_in, quote
 
@@ -17,9 +19,12 @@ _OBJECTS_QUERY = (
     "'TRIGGER', TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s ORDER BY ACTION_ORDER",
     "'EVENT', EVENT_NAME FROM information_schema.EVENTS WHERE EVENT_SCHEMA = %s",
 )
-_COLUMNS_QUERY = """SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES', COLUMN_DEFAULT IS NOT NULL, IFNULL(COLLATION_NAME, ''),
-  IFNULL(GENERATION_EXPRESSION, '') FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s
-  ORDER BY ORDINAL_POSITION"""
+_COLUMNS_QUERY = """SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, COLUMN_DEFAULT, COLLATION_NAME, GENERATION_EXPRESSION, EXTRA
+FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s ORDER BY ORDINAL_POSITION"""
+_TABLE_TYPE_QUERY = "SELECT TABLE_TYPE FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s"
+_COLLATION_QUERY = "SELECT DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = %s"
+#: The kinds of objects that share the namespace of tables.
+TABLE_KINDS = ("TABLE", "VIEW", "SEQUENCE")
 
 
 @dataclass(frozen=True, order=True)
@@ -40,22 +45,52 @@ class SchemaObject:
 
 @dataclass(frozen=True)
 class Definition:
-    """An object's CREATE statement, and the SQL mode and time zone in which it must run."""
+    """An object's CREATE statement, and the settings with which it was created.
+
+    Args:
+        charset: The session's character_set_client; empty for a table.
+        collation: The session's collation_connection; empty for a table.
+        database_collation: The database's collation at that time; empty for a table or a view.
+    """
 
     sql: str
     sql_mode: str = ""
     time_zone: str = "+00:00"
+    charset: str = ""
+    collation: str = ""
+    database_collation: str = ""
+
+    @property
+    def session(self) -> str:
+        """The SET statement to run before ``sql``."""
+        # The text is UTF-8, whatever the original character set was.
+        keeps_charset = self.sql.isascii() or self.charset.startswith("utf8")
+        settings = {"sql_mode": self.sql_mode, "time_zone": self.time_zone}
+        if self.charset and keeps_charset:
+            settings["character_set_client"] = self.charset
+        if self.collation:
+            settings["collation_connection"] = self.collation
+        assignments = [f"{name} = '{escape_string(value)}'" for name, value in settings.items()]
+        return f"SET NAMES utf8mb4, {', '.join(assignments)}"
 
 
 @dataclass(frozen=True)
 class Column:
-    """A column. ``expression`` is empty unless the column is generated."""
+    """A column.
+
+    Args:
+        default: Its default as an SQL expression; None if it has no default.
+        expression: Empty unless the column is generated.
+        extra: Attributes such as ``auto_increment`` and ``invisible``, in lower case.
+    """
 
     type: str
     nullable: bool = True
-    has_default: bool = True
+    default: str | None = "NULL"
     collation: str = ""
     expression: str = ""
+    extra: str = ""
+    name: str = ""
 
 
 def user_databases(server: Server) -> list[str]:
@@ -76,14 +111,63 @@ def objects_of(server: Server, databases: Iterable[str]) -> list[SchemaObject]:
 
 def definition_of(server: Server, item: SchemaObject) -> Definition:
     """Read an object's definition. Its text is empty if the session may not see it."""
-    row = server.first_row(f"SHOW CREATE {item.kind} {item.quoted}")
-    sql = next(text for name, text in row.items() if name.startswith(("Create ", "SQL Original")))
-    return Definition(sql or "", row.get("sql_mode", ""), row.get("time_zone", "+00:00"))
+    row = server.exact_row(f"SHOW CREATE {item.kind} {item.quoted}")
+    return Definition(
+        sql=next(text for name, text in row.items() if name.startswith(("Create ", "SQL Original"))),
+        sql_mode=row.get("sql_mode", ""),
+        time_zone=row.get("time_zone", "+00:00"),
+        charset=row.get("character_set_client", ""),
+        collation=row.get("collation_connection", ""),
+        database_collation=row.get("Database Collation", ""),
+    )
+
+
+def definitions_of(server: Server, items: Iterable[SchemaObject]) -> dict[SchemaObject, Definition]:
+    """Reset the session, and read the definitions of some objects."""
+    server.reset_session()
+    return {item: definition_of(server, item) for item in items}
 
 
 def columns_of(server: Server, table: SchemaObject) -> dict[str, Column]:
-    """Read a table's columns, by name in lower case."""
-    return {name.lower(): Column(*rest) for name, *rest in server.rows(_COLUMNS_QUERY, table.database, table.name)}
+    """Read a table's columns, by name in lower case. In SQL, use ``Column.name`` instead of that key."""
+    columns = {}
+    rows = server.rows(_COLUMNS_QUERY, table.database, table.name)
+    for name, column_type, nullable, default, collation, expression, extra in rows:
+        columns[name.lower()] = Column(
+            name=name,
+            type=column_type,
+            nullable=nullable == "YES",
+            default=default,
+            collation=collation or "",
+            expression=expression or "",
+            extra=(extra or "").lower(),
+        )
+    return columns
+
+
+def table_type(server: Server, table: SchemaObject) -> str:
+    """Return a type such as ``BASE TABLE`` or ``VIEW``; empty if nothing has this name."""
+    return server.value(_TABLE_TYPE_QUERY, table.database, table.name) or ""
+
+
+def has_rows(server: Server, table: SchemaObject) -> bool:
+    """Tell whether a table exists and has current or historical rows."""
+    kind = table_type(server, table)
+    history = "FOR SYSTEM_TIME ALL" if kind == "SYSTEM VERSIONED" else ""
+    return bool(kind and server.rows(f"SELECT 1 FROM {table.quoted} {history} LIMIT 1"))  # noqa: S608 - quoted
+
+
+def database_collation(server: Server, database: str) -> str:
+    """Return a database's default collation; empty if the database does not exist."""
+    return server.value(_COLLATION_QUERY, database) or ""
+
+
+def exact_value(column: Column) -> str:
+    """Return an expression for the exact bytes of a column's value, which is the same on MariaDB and MySQL."""
+    value = quote(column.name)
+    if column.type.startswith(("float", "double")):
+        value += " + 0e0"  # The server prints only six digits of a FLOAT.
+    return f"CAST({value} AS BINARY)"
 
 
 def in_creation_order(definitions: Mapping[SchemaObject, Definition]) -> Sequence[SchemaObject]:
@@ -95,11 +179,8 @@ def in_creation_order(definitions: Mapping[SchemaObject, Definition]) -> Sequenc
     for view, sql in views.items():
         words = [*names_in(sql), "", ""]
         starts = [index + 1 for index, word in enumerate(words) if word in ("from", "join", "straight_join")]
-        named = [
-            SchemaObject(*name, "VIEW")
-            for i in starts
-            for name in ((words[i], words[i + 1]), (view.database, words[i]))
-        ]
-        sources[view] = [each for each in named if each in views and each != view]
+        named = [SchemaObject(words[start], words[start + 1], "VIEW") for start in starts]
+        named += [SchemaObject(view.database, words[start], "VIEW") for start in starts]
+        sources[view] = [source for source in named if source in views and source != view]
     ordered = [*(item for item in definitions if item not in views), *TopologicalSorter(sources).static_order()]
     return sorted(ordered, key=lambda item: KINDS.index(item.kind))

@@ -18,9 +18,12 @@ from swarmbook.ssh.probe import line
 
 
 class SqlFailed(WorldError):
-    """A server rejected a statement or a login, or the connection was lost. ``number`` is the error's number."""
+    """A server rejected a statement or a login, or the connection was lost."""
 
+    #: The server's error number.
     number = 0
+    #: The server's message, which may contain row values and must not be shown.
+    server_message = ""
 
 
 def redact_row_values(message: str) -> str:
@@ -55,6 +58,7 @@ class Server:
                 f"SQL failed on {self.name}", where=self.name, seen=seen, next=self.next, code=Code.SQL_FAILED
             )
             failure.number = next((each for each in error.args[:1] if isinstance(each, int)), 0)
+            failure.server_message = str(error.args[-1]) if error.args else ""
             raise failure from None
 
     def rows(self, sql: str, *arguments: object) -> list[Any]:
@@ -62,6 +66,39 @@ class Server:
         with self.errors(), self.connection.cursor() as cursor:
             cursor.execute(sql, arguments or None)
             return list(cursor.fetchall())
+
+    def run(self, sql: bytes) -> int:
+        """Run a statement in the session's character set, discard its rows, and return the number of warnings."""
+        with self._undecoded(), self.errors(), self.connection.cursor() as cursor:
+            cursor.execute(sql)
+            return int(cursor.warning_count)
+
+    def warnings(self) -> list[str]:
+        """Return the last statement's warnings, which may contain row values."""
+        with self._undecoded():
+            return [str(row[2]) for row in self.rows("SHOW WARNINGS")]
+
+    def exact_row(self, sql: str) -> dict[str, str]:
+        """Like :meth:`first_row`, for text that may not be valid UTF-8."""
+        with self._undecoded():
+            row = self.first_row(sql.encode().decode("latin1"))
+        texts = {name: str(value or "") for name, value in row.items()}
+        return {name: text.encode("latin1").decode(errors="surrogateescape") for name, text in texts.items()}
+
+    @contextlib.contextmanager
+    def _undecoded(self) -> Iterator[None]:
+        self.connection.encoding = "latin1"
+        try:
+            yield
+        finally:
+            self.connection.encoding = "utf8"
+
+    def reset_session(self) -> None:
+        """Use the settings in which definitions are read, so that their texts can be compared."""
+        self.rows("SET NAMES utf8mb4, sql_mode = '', time_zone = '+00:00', sql_quote_show_create = 1")
+        self.rows("SET foreign_key_checks = 1")
+        # A view's definition omits the name of the default database.
+        self.rows("USE information_schema")
 
     def value(self, sql: str, *arguments: object) -> Any:
         """Return the first value of a query, or None if it has no rows."""
@@ -93,5 +130,5 @@ def connect_through_pipe(
             connection.connect(stream)
         with contextlib.closing(connection):
             # Disable the time limit, which could abort a schema change on one member while it succeeds on the others.
-            server.rows("SET SESSION max_statement_time = 0")
+            server.rows("SET SESSION max_statement_time = 0, wait_timeout = 31536000")
             yield server

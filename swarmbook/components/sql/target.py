@@ -35,6 +35,7 @@ class Target:
     node: str
     agents: Mapping[str, AgentStatus]
     server: Server
+    lower_case_names: bool = False
 
     @property
     def agent(self) -> AgentStatus:
@@ -58,6 +59,18 @@ class Target:
             self.server.rows("CREATE DATABASE IF NOT EXISTS swarmbook")
             self.server.rows(_JOURNAL)
         self.server.rows("REPLACE INTO swarmbook.journal (id, entry) VALUES (%s, %s)", id, json.dumps(entry))
+
+    def delete_journal_entry(self, id: str) -> None:
+        """Delete an entry that :meth:`journal` has returned."""
+        self.server.rows("DELETE FROM swarmbook.journal WHERE id = %s", id)
+
+    def connect(self, node: str, timeout_s: float = 0) -> contextlib.AbstractContextManager[Server]:
+        """Open another root session on a member."""
+        return _connect(self.book, node, self.agents[node], timeout_s or self.book.params.backup_timeout)
+
+    def stored_name(self, name: str) -> str:
+        """Return the name under which the server stores a database or a table."""
+        return name.lower() if self.lower_case_names else name
 
     def definer(self, database: str, old: str = "") -> str:
         """Choose a definer among the database's owners. Prefer the old definer's name, then the application's user."""
@@ -88,9 +101,11 @@ class Target:
         params = self.book.params
         if absent := [node for node in params.members() if node not in self.agents or not self.agents[node].reader]:
             raise WorldError(
-                "a member is not Synced; nothing was changed", where=", ".join(absent),
-                next="swarmbook status PARAMS", code=Code.MEMBERS_NOT_SYNCED,
-            )  # fmt: skip
+                "a member is not Synced; nothing was changed",
+                where=", ".join(absent),
+                next="swarmbook status PARAMS",
+                code=Code.MEMBERS_NOT_SYNCED,
+            )
         probe = _free_space_probe(data_folder(params))
         free = self.book.fleet.each(lambda host: host.ask(probe, quiet=True), params.members())
         required = required_space(size, params.mariadb_binlog_days)
@@ -116,10 +131,17 @@ def required_space(size: int, binlog_days: int) -> int:
 
 
 @contextlib.contextmanager
+def _connect(book: Book, node: str, agent: AgentStatus, timeout_s: float) -> Iterator[Server]:
+    command = ["docker", "exec", "-i", agent.container, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
+    with connect_through_pipe(book.fleet[node], command, f"the member on {node}", timeout_s) as server:
+        server.rows("SET SESSION wsrep_sync_wait = 1")
+        yield server
+
+
+@contextlib.contextmanager
 def open_target(book: Book) -> Iterator[Target]:
     """Connect to the writer, or to the first Synced member if no writer is elected."""
     node, agents = find_writer(book)
-    command = ["docker", "exec", "-i", agents[node].container, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
-    with connect_through_pipe(book.fleet[node], command, f"the member on {node}", book.params.backup_timeout) as server:
-        server.rows("SET SESSION wsrep_sync_wait = 1, wait_timeout = 31536000")
-        yield Target(book, node, agents, server)
+    with _connect(book, node, agents[node], book.params.backup_timeout) as server:
+        lower_case_names = bool(server.value("SELECT @@lower_case_table_names"))
+        yield Target(book, node, agents, server, lower_case_names=lower_case_names)

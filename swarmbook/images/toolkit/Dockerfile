@@ -11,6 +11,6 @@ RUN set -eu; \
     rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/dpkg/*-old; \
     pt-online-schema-change --version
 
-COPY online-schema-change /usr/local/share/swarmbook/
+COPY online-schema-change plugin.pl /usr/local/share/swarmbook/
 ENV LANG=C.UTF-8
 ENTRYPOINT ["sh", "/usr/local/share/swarmbook/online-schema-change"]

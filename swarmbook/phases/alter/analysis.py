@@ -3,52 +3,34 @@
 from __future__ import annotations
 
 import contextlib
-import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 
-from swarmbook.components.backup.fetch import SMALL_ADDRESS_SPACE
-from swarmbook.components.galera.option_files import temporary_server_script
-from swarmbook.components.images.delivery import deployed_image
-from swarmbook.components.sql.schema import Definition, SchemaObject, columns_of, in_creation_order, user_databases
-from swarmbook.components.sql.server import Server, SqlFailed, connect_through_pipe
-from swarmbook.components.sql.statements import TABLE, database_and_table, quote, unquoted_code
+from swarmbook.components.sql.definitions import plain_indexes, table_lines
+from swarmbook.components.sql.dependencies import child_tables_by_parent, named_definitions, triggers_of, with_cascades
+from swarmbook.components.sql.schema import SchemaObject, has_rows
+from swarmbook.components.sql.scratch import Scratch, scratch_server
+from swarmbook.components.sql.server import SqlFailed
+from swarmbook.components.sql.statements import SYSTEM_DATABASES
+from swarmbook.components.sql.table_change import (
+    TableChange,
+    TableLayout,
+    added_columns,
+    has_volatile_default,
+    table_layout,
+)
 from swarmbook.components.sql.target import Target
-from swarmbook.phases.alter.safety import TableLayout, losses, obstacle_to_copy
-from swarmbook.phases.alter.script import (
-    ScriptStatement,
-    child_tables_by_parent,
-    fingerprint,
-    named_definitions,
-    refusal_error,
-    triggers_of,
-)
-from swarmbook.ssh.commands import sh
+from swarmbook.phases.alter.index import ONLINE_OPTIONS
+from swarmbook.phases.alter.progress import PendingWork
+from swarmbook.phases.alter.safety import losses, obstacle_to_copy
+from swarmbook.phases.alter.script import ScriptStatement, fingerprint, refusal_error
+from swarmbook.phases.alter.sizes import involved_size, table_size
 
-#: Starts a temporary server in a container without a network or a disk. The container exits when the session closes, so
-#: nothing has to be cleaned up.
-_START_SCRATCH_SERVER = """mariadb-install-db --no-defaults --datadir=/tmp/data --skip-test-db --force --auth-root-socket-user=mysql @{options} >&2 < /dev/null
-rm -f /tmp/data/ib* /tmp/data/undo*
-(@!{server}) > /dev/null 2>&1 &
-exec socat - UNIX-CONNECT:/tmp/socket,retry=@{tries},interval=0.1"""
-_SMALL_SERVER_OPTIONS = (
-    "--innodb-log-file-size=8M",
-    "--innodb-buffer-pool-size=32M",
-    SMALL_ADDRESS_SPACE,
-    "--innodb-use-native-aio=0",
-)
-_UNIQUE_KEYS_QUERY = """SELECT INDEX_NAME, LOWER(COLUMN_NAME), SUB_PART FROM information_schema.STATISTICS
-WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s AND NOT NON_UNIQUE ORDER BY SEQ_IN_INDEX"""
-#: Returns a table's size: the larger of the size in the statistics and the size of its file. The statistics can be far
-#: too low after a bulk load.
-_SIZE_QUERY = """SELECT GREATEST(DATA_LENGTH + INDEX_LENGTH, IFNULL((SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_SYS_TABLESPACES
-  WHERE BINARY SUBSTRING_INDEX(NAME, '#', 1) = BINARY CONCAT(TABLE_SCHEMA, '/', TABLE_NAME)), 0))
-FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s"""
-_DELETES_DATA_PATTERN = (
-    r"^(DROP\s+(TABLE|SEQUENCE)|TRUNCATE|DELETE|ALTER\s+(\w+\s+)?IGNORE|ALTER\s+TABLE\s+IF|CREATE\s+OR\s+REPLACE\s+TABLE)"
-    r"|^ALTER\b.*\b((DROP|TRUNCATE)\s+(PARTITION|SYSTEM)|DISCARD\s+TABLESPACE|BLACKHOLE)\b"
-)
-_READS_ROWS_PATTERN = r"^(UPDATE|DELETE|OPTIMIZE|ALTER\s+(\w+\s+)*TABLE)\b|^(INSERT|REPLACE|CREATE\s+(OR\s+REPLACE\s+)?TABLE)\b.*\bSELECT\b|^CREATE\b[^(]*\bINDEX\b"
+_INSTANT_OPTIONS = "ALGORITHM=INSTANT"
+#: The options that are tried for a table change, fastest first.
+_FAST_OPTIONS = (_INSTANT_OPTIONS, ONLINE_OPTIONS, "ALGORITHM=NOCOPY")
+#: The statements that never read rows. DROP INDEX is a table change.
+_METADATA_ONLY = r"DROP (?!INDEX)|RENAME |TRUNCATE |(CREATE (OR REPLACE )?|ALTER )SEQUENCE"
 
 
 @dataclass(frozen=True)
@@ -56,128 +38,168 @@ class Analysis:
     """The effects of one statement, as measured in the temporary server.
 
     Args:
-        algorithm: The algorithm with which it changes only metadata; empty if there is none.
         size: The size in bytes of the tables that it involves.
-        reads_rows: Whether its duration depends on that size.
+        reads_rows: Whether its duration may depend on that size.
+        options: The options with which a table change alters only metadata; empty if there are none.
         losses: The data that it deletes, in words.
         obstacle: Why the table cannot be changed through a copy; empty if it can.
+        indexes: The definitions of its new indexes by name, if it does nothing else and they can be built online.
+        volatile_columns: The new columns to which each member would give different values.
+        depends_on_row_order: Whether its result depends on the order of the rows in a table without a primary key.
+        writes_values: Whether each member computes values for the existing rows.
+        has_rows: Whether the cluster's table has rows now; only read if there are volatile columns.
+        expected_table: The output of SHOW CREATE TABLE after a table change.
         before: The fingerprint of the objects that it names.
         after: Their fingerprint after the statement.
     """
 
     item: ScriptStatement
-    algorithm: str
-    size: int
-    reads_rows: bool
-    losses: tuple[str, ...]
-    obstacle: str
-    before: str
-    after: str
+    size: int = 0
+    reads_rows: bool = True
+    options: str = ""
+    losses: tuple[str, ...] = ()
+    obstacle: str = "only ALTER TABLE can run on a copy"
+    indexes: Mapping[str, str] = field(default_factory=dict)
+    volatile_columns: tuple[str, ...] = ()
+    depends_on_row_order: bool = False
+    writes_values: bool = False
+    has_rows: bool = False
+    expected_table: str = ""
+    before: str = ""
+    after: str = ""
 
 
-@contextlib.contextmanager
-def _scratch_server(target: Target, definitions: Mapping[SchemaObject, Definition]) -> Iterator[Server]:
-    book = target.book
-    options = [
-        "--datadir=/tmp/data", "--socket=/tmp/socket", "--pid-file=/tmp/pid", "--skip-networking", "--event-scheduler=OFF",
-        "--default-time-zone=SYSTEM", "--innodb-stats-persistent=OFF", *_SMALL_SERVER_OPTIONS,
-    ]  # fmt: skip
-    script = sh(
-        _START_SCRATCH_SERVER,
-        options=_SMALL_SERVER_OPTIONS,
-        server=temporary_server_script(book.params, options),
-        tries=10 * book.params.wait_timeout,
-    )
-    run = "docker run --rm -i --no-healthcheck --log-driver=none --network=none --user=mysql --cap-drop=ALL --read-only --tmpfs=/tmp --entrypoint=sh"
-    command = [*run.split(), deployed_image(book, "galera"), "-c", script]
-    with connect_through_pipe(
-        book.fleet[target.node], command, "a temporary server", book.params.wait_timeout, "mysql"
-    ) as server:
-        for database in user_databases(target.server):
-            server.rows(target.server.rows(f"SHOW CREATE DATABASE {quote(database)}")[0][1])
-        for item in in_creation_order(definitions):
-            server.rows(f"USE {quote(item.database)}")
-            server.rows("SET foreign_key_checks = 0, sql_mode = %s", definitions[item].sql_mode)
-            try:
-                server.rows(definitions[item].sql)
-            except SqlFailed:
-                if item.kind != "VIEW":
-                    raise
-                # Create a placeholder for an invalid view, because the schema change may repair or drop that view.
-                server.rows(f"CREATE VIEW {item.quoted} AS SELECT 1")
-        server.rows("SET foreign_key_checks = DEFAULT, sql_mode = DEFAULT")
-        yield server
-
-
-def _table_layout(server: Server, table: SchemaObject) -> TableLayout:
-    keys: dict[str, tuple[tuple[str, int | None], ...]] = {}
-    for key, column, length in server.rows(_UNIQUE_KEYS_QUERY, table.database, table.name):
-        keys[key] = (*keys.get(key, ()), (column, length))
-    return TableLayout(columns_of(server, table), keys)
-
-
-def _run_with_fastest_algorithm(server: Server, item: ScriptStatement) -> str:
-    """Run a table change. Return the algorithm that makes it a metadata-only change, if there is such an algorithm."""
-    only_drops_indexes = re.fullmatch(r"(DROP\s+(INDEX|KEY)\b[^,]*,?\s*)+", unquoted_code(item.clauses), re.I)
-    algorithm = "NOCOPY" if only_drops_indexes else "INSTANT"
-    with contextlib.suppress(SqlFailed):
-        item.run(server, algorithm)
-        return algorithm
-    item.run(server)
+def _run_with_fastest_options(scratch: Scratch, change: TableChange) -> str:
+    for options in _FAST_OPTIONS:
+        with contextlib.suppress(SqlFailed):
+            scratch.run(change.statement(options).data)
+            return options
+    scratch.run(change.statement().data)
     return ""
 
 
-def _analyze(server: Server, item: ScriptStatement, sizes: dict[SchemaObject, int]) -> Analysis:
-    before, code = (
-        named_definitions(server, [item]),
-        unquoted_code(item.statement.text if item.changes_rows else item.statement.code),
+def _deletions(scratch: Scratch, *, renames: bool) -> list[str]:
+    """Describe the last statement's deletions, according to the privileges that it needed."""
+    described = []
+    for access in scratch.take_accesses():
+        if access.table.database in SYSTEM_DATABASES:
+            described.append(f"changes the system table {access.table}")
+        elif access.privilege.startswith("DELETE"):
+            tables = sorted(with_cascades(scratch.cluster, [access.table]))
+            described.append(f"deletes rows of {', '.join(map(str, tables))}")
+        # Renaming a table also requires DROP.
+        elif access.privilege == "DROP" and access.table_type not in ("", "VIEW") and not renames:
+            described.append(f"deletes {access.table} or its rows")
+    return list(dict.fromkeys(described))
+
+
+def _only_new_indexes(old: TableLayout, new: TableLayout) -> dict[str, str]:
+    """Return the new non-unique indexes, unless anything else has changed."""
+    existing = plain_indexes(old.sql)
+    added = {name: definition for name, definition in plain_indexes(new.sql).items() if name not in existing}
+    changed_lines = set(table_lines(old.sql)) ^ set(table_lines(new.sql))
+    return added if len(changed_lines) == len(added) and list(old.columns) == list(new.columns) else {}
+
+
+def _has_auto_increment(layout: TableLayout) -> bool:
+    return any("auto_increment" in column.extra for column in layout.columns.values())
+
+
+def _obstacle_in_schema(scratch: Scratch, change: TableChange) -> str:
+    if triggers_of(scratch.admin, change.table):
+        return "the table has triggers"
+    if change.table in child_tables_by_parent(scratch.admin):
+        return "a foreign key refers to the table"
+    return "it uses IGNORE" if change.ignore else ""
+
+
+def _analyze_table_change(scratch: Scratch, item: ScriptStatement, change: TableChange) -> Analysis:
+    old = table_layout(scratch.admin, change.table)
+    obstacle = _obstacle_in_schema(scratch, change)
+    options = _run_with_fastest_options(scratch, change)
+    table = change.resulting_table(item.database)
+    new = table_layout(scratch.admin, table)
+    if old.engine != "InnoDB" and new.engine == "InnoDB" and has_rows(scratch.cluster, change.table):
+        raise refusal_error(
+            f"statement {item.number}",
+            f"{change.table} is not replicated, so each member would keep its own rows",
+            "swarmbook run PARAMS --only 07 -p mariadb_convert_tables=true",
+        )
+
+    renames = table != change.table
+    lost = [*_deletions(scratch, renames=renames), *losses(old, new, change.clauses)]
+    if change.ignore:
+        lost.append("deletes the rows that violate the new definition")
+    added = added_columns(old, new, change.clauses)
+    volatile = tuple(column.name for column in added if has_volatile_default(scratch.admin, table, column))
+    # NOCOPY may build an index, so it is instant only if the definition gains nothing.
+    only_drops = set(table_lines(new.sql)) <= set(table_lines(old.sql)) and not added
+    instant = options == _INSTANT_OPTIONS or bool(options and only_drops)
+    builds_online = options == ONLINE_OPTIONS and not (lost or renames)
+    numbers_rows = _has_auto_increment(new) and not _has_auto_increment(old)
+    return Analysis(
+        item,
+        reads_rows=not instant,
+        options=options if instant else "",
+        losses=tuple(lost),
+        obstacle=obstacle or obstacle_to_copy(old, new, change.clauses),
+        indexes=_only_new_indexes(old, new) if builds_online else {},
+        volatile_columns=volatile,
+        depends_on_row_order="PRIMARY" not in old.unique_keys and (numbers_rows or change.ignore),
+        writes_values=not options or any(column.default != "NULL" for column in added),
+        has_rows=bool(volatile) and has_rows(scratch.cluster, change.table),
+        expected_table=new.sql,
     )
-    size = sizes.get(item.table, 0) if item.table else sum(sizes.get(each, 0) for each in before)
-    lost = ["deletes a table or its rows"] if before and re.search(_DELETES_DATA_PATTERN, code, re.I | re.S) else []
-    algorithm, obstacle = "", "only ALTER TABLE can run on a copy"
-    if table := item.table:
-        old, triggers, referenced = (
-            _table_layout(server, table),
-            triggers_of(server, table),
-            table in child_tables_by_parent(server),
-        )
-        algorithm = _run_with_fastest_algorithm(server, item)
-        renamed = re.search(rf"\bRENAME\s+(?:TO\s+|AS\s+)?(?!(?:COLUMN|INDEX|KEY)\b)({TABLE})", item.clauses, re.I)
-        new = _table_layout(
-            server,
-            SchemaObject(*database_and_table(renamed[1], server.value("SELECT DATABASE()"))) if renamed else table,
-        )
-        lost += losses(old, new, item.clauses)
-        obstacles = {
-            "the table has triggers": bool(triggers),
-            "a foreign key refers to the table": referenced,
-            "the table has system versioning": "SYSTEM VERSIONING" in before.get(table, Definition("")).sql,
-        }
-        obstacle = next((each for each in obstacles if obstacles[each]), obstacle_to_copy(old, new, item.clauses))
-    elif item.changes_rows:
-        for setting in item.session:
-            server.rows(setting)
-        server.rows("PREPARE checked FROM %s", item.statement.text)
+
+
+def _analyze_other(scratch: Scratch, item: ScriptStatement) -> Analysis:
+    statement = item.statement
+    if statement.match(r"ALTER (\w+ )*?TABLE\b") and not statement.stored_object:
+        raise refusal_error(f"statement {item.number}", "the table's name is not recognized")
+    scratch.admin.rows("DELETE FROM mysql.table_stats")
+    if statement.changes_rows:
+        scratch.prepare(statement)
     else:
-        item.run(server)
-    after = named_definitions(server, [item])
-    reads_rows = not algorithm and bool(re.search(_READS_ROWS_PATTERN, code, re.I | re.S))
-    # The statement may move rows between tables, so give each resulting table the size of the largest original table.
-    if re.search(r"\b(RENAME|SELECT)\b", code, re.I):
-        sizes.update(dict.fromkeys(after, max((sizes.get(each, 0) for each in before), default=0)))
-    return Analysis(item, algorithm, size, reads_rows, tuple(lost), obstacle, fingerprint(before), fingerprint(after))
+        scratch.run(statement.data)
+    if statement.match("ANALYZE "):
+        # The server collects these statistics by reading the whole table.
+        reads_rows = bool(scratch.admin.rows("SELECT 1 FROM mysql.table_stats"))
+    elif statement.match("INSERT|REPLACE|CREATE (OR REPLACE )?TABLE"):
+        reads_rows = statement.has_word("SELECT")
+    else:
+        reads_rows = not (statement.stored_object or statement.match(_METADATA_ONLY))
+    lost = _deletions(scratch, renames=bool(statement.match("RENAME ")))
+    return Analysis(item, reads_rows=reads_rows, losses=tuple(lost))
 
 
-def analyze(
-    target: Target, items: Sequence[ScriptStatement], definitions: Mapping[SchemaObject, Definition]
-) -> list[Analysis]:
-    """Analyze statements in order, or raise UsageError for the first invalid one. The cluster is only read."""
-    sizes = {each: int(target.server.value(_SIZE_QUERY, each.database, each.name) or 0) for each in definitions}
-    found = []
-    with _scratch_server(target, definitions) as server:
-        for item in items:
+def _analyze(scratch: Scratch, item: ScriptStatement, sizes: dict[SchemaObject, int]) -> Analysis:
+    before = named_definitions(scratch.admin, [item.statement.text])
+    size = involved_size(scratch.admin, item, lambda table: sizes.get(table, 0))
+    item.start_session(scratch.run)
+    analysis = _analyze_table_change(scratch, item, item.change) if item.change else _analyze_other(scratch, item)
+    after = named_definitions(scratch.admin, [item.statement.text])
+    if item.statement.has_word("RENAME|SELECT|PARTITION") and not item.statement.stored_object:
+        # The statement may have moved the rows to any table that it names.
+        moved = min(size, max(sizes.values(), default=0))
+        for table in after:
+            sizes[table] = max(sizes.get(table, 0), moved)
+    return replace(analysis, size=size, before=fingerprint(before), after=fingerprint(after))
+
+
+def analyze(target: Target, state: PendingWork) -> list[Analysis]:
+    """Analyze the pending statements in order, or raise UsageError for the first invalid one. Nothing is changed."""
+    sizes = {item: table_size(target.server, item) for item in state.definitions if item.kind == "TABLE"}
+    analyses = []
+    with scratch_server(target, state.definitions) as scratch:
+        # The run finishes any interrupted work before its first statement.
+        for build in state.unfinished_indexes.values():
+            if build.table in state.definitions:
+                scratch.admin.rows(build.statement)
+        for copy in state.unfinished_copies.values():
+            copy.restore_foreign_key_names(scratch.admin)
+        for item in state.items:
             try:
-                found.append(_analyze(server, item, sizes))
+                analyses.append(_analyze(scratch, item, sizes))
             except SqlFailed as error:
                 raise refusal_error(f"statement {item.number}", error.seen or "") from None
-    return found
+    return analyses

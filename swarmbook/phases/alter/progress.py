@@ -6,15 +6,19 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from swarmbook.book.book import Book
+from swarmbook.components.sql.dependencies import involved_definitions
 from swarmbook.components.sql.schema import Definition, SchemaObject
 from swarmbook.components.sql.target import Target
-from swarmbook.phases.alter.online import leftovers_of
+from swarmbook.phases.alter.copy import TableCopy
+from swarmbook.phases.alter.index import IndexBuild
 from swarmbook.phases.alter.script import (
     ScriptStatement,
-    fingerprint,
-    involved_definitions,
-    named_definitions,
+    current_fingerprint,
+    path_in_project,
     read_script,
+    refusal_error,
+    script_file,
 )
 
 
@@ -24,36 +28,110 @@ class PendingWork:
 
     Args:
         applied: The statements that have been applied.
-        items: The statements that have not been applied yet.
+        items: The statements to run.
+        repeated: The IDs of the ``items`` that the journal already has, if ``alter_again`` is set.
         definitions: The objects that ``items`` involve, without leftovers.
-        unfinished_copies: The tables whose copy was interrupted, by the ID in the journal.
+        unfinished_copies: The interrupted copies, by the ID in the journal.
+        unfinished_indexes: The interrupted index builds, by the ID in the journal.
     """
 
+    journal: Mapping[str, Any]
     applied: list[ScriptStatement]
     items: list[ScriptStatement]
+    repeated: frozenset[str]
     definitions: Mapping[SchemaObject, Definition]
-    unfinished_copies: Mapping[str, SchemaObject]
+    unfinished_copies: Mapping[str, TableCopy]
+    unfinished_indexes: Mapping[str, IndexBuild]
 
 
-def _is_applied(target: Target, item: ScriptStatement, entry: Mapping[str, Any], *, last: bool) -> bool:
+def _external_path(book: Book) -> str:
+    """Return the path of a file whose ID includes only its last folder; empty for any other script."""
+    is_external = book.params.alter_file and not path_in_project(script_file(book), book.cluster.root)
+    return book.params.alter_file if is_external else ""
+
+
+def identity_fields(book: Book, item: ScriptStatement) -> dict[str, str]:
+    """Return the fields of a journal entry by which later runs recognize similar scripts."""
+    return {
+        "path": _external_path(book),
+        "folder": script_file(book).parent.name,
+        "released_id": item.released_id,
+        "previous_id": item.previous_id,
+    }
+
+
+def _similar_entries(book: Book, journal: Mapping[str, Any]) -> dict[str, str]:
+    """Find the entries that may be for this file under another ID. Return their IDs by ``released_id``."""
+    is_external = bool(_external_path(book))
+    similar = {}
+    for id, entry in journal.items():
+        if "path" not in entry:  # An entry of release 0.3.0.
+            similar[id] = id
+        # The same file may be in a Git checkout on one computer, and in an unpacked archive on another.
+        elif bool(entry["path"]) != is_external and entry["folder"] == script_file(book).parent.name:
+            similar[entry["released_id"]] = id
+    return similar
+
+
+def _is_applied(target: Target, item: ScriptStatement, entry: Mapping[str, Any], *, alone: bool) -> bool:
     # A statement from `alter_file` runs only once. A schema change given on the command line can run again if its table
     # has changed since the last run.
-    if not entry or (entry["done"] and (target.book.params.alter_file or item.changes_rows or not last)):
-        return bool(entry)
-    now = fingerprint(named_definitions(target.server, [item]))
+    if entry["done"] and (target.book.params.alter_file or item.statement.changes_rows or not alone):
+        return True
+    if entry.get("indexes"):
+        return False
+    if entry.get("swapping"):
+        return TableCopy.from_entry(entry).is_swapped(target.server)
+    now = current_fingerprint(target.server, [item])
     return bool(now == entry["after"] and (entry["done"] or now != entry["before"]))
 
 
-def pending_work(target: Target) -> PendingWork:
-    """Read the statements, and compare them with the journal."""
-    items, journal = read_script(target), target.journal()
-    started = [item for item in items if item.id in journal]
+def _count_applied(
+    target: Target, items: list[ScriptStatement], journal: Mapping[str, Any], builds: Mapping[str, IndexBuild]
+) -> int:
+    started = [(item, item.id) for item in items if item.id in journal]
+    if not started:
+        similar = _similar_entries(target.book, journal)
+        started = [(item, similar[item.released_id]) for item in items if item.released_id in similar]
+    if not started:
+        return 0
     # Statements run in order, so only the last one that was started can be unfinished.
-    count = items.index(started[-1]) if started else 0
-    if started and _is_applied(target, started[-1], journal[started[-1].id], last=len(items) == 1):
+    last, id = started[-1]
+    entry = journal[id]
+    count = items.index(last)
+    if id in builds or _is_applied(target, last, entry, alone=len(items) == 1):
         count += 1
-    copies = {id: SchemaObject(*entry["copying"]) for id, entry in journal.items() if entry.get("copying")}
-    leftovers = {each for table in copies.values() for each in leftovers_of(target.server, table)}
-    definitions = involved_definitions(target.server, items[count:]) if items[count:] else {}
-    kept = {each: definition for each, definition in definitions.items() if each not in leftovers}
-    return PendingWork(items[:count], items[count:], kept, copies)
+    may_be_another_file = target.book.params.alter_file and entry.get("path") != _external_path(target.book)
+    ended_differently = any(other.get("previous_id") == id and other["done"] for other in journal.values())
+    if (may_be_another_file or ended_differently) and entry["done"] and 0 < count < len(items):
+        raise refusal_error(
+            target.book.params.alter_file or "alter_sql",
+            f"statements 1 to {last.number} have run before, but possibly as part of another change",
+            "to run all statements, add --again; to run only the rest, remove these statements",
+        )
+    return count
+
+
+def pending_work(target: Target, *, again: bool = False) -> PendingWork:
+    """Read the statements, and compare them with the journal."""
+    items = read_script(target)
+    journal = target.journal()
+    copies = {id: TableCopy.from_entry(entry) for id, entry in journal.items() if entry.get("copying")}
+    builds = {id: IndexBuild.from_entry(entry) for id, entry in journal.items() if entry.get("indexes")}
+    builds = {id: build for id, build in builds.items() if build.has_started(target)}
+    count = 0 if again else _count_applied(target, items, journal, builds)
+    similar = _similar_entries(target.book, journal)
+    recorded = [item.id for item in items if item.id in journal or item.released_id in similar]
+    definitions = involved_definitions(target.server, [item.statement.text for item in items[count:]])
+    for copy in copies.values():
+        for leftover in copy.leftovers(target.server):
+            definitions.pop(leftover, None)
+    return PendingWork(
+        journal=journal,
+        applied=items[:count],
+        items=items[count:],
+        repeated=frozenset(recorded if again else ()),
+        definitions=definitions,
+        unfinished_copies=copies,
+        unfinished_indexes=builds,
+    )

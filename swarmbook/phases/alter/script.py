@@ -1,46 +1,36 @@
-"""Read the statements of a schema change, and find the objects that they involve."""
+"""Read the statements of a schema change, and give each its ID in the journal."""
 
 from __future__ import annotations
 
 import hashlib
+import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
-from functools import partial
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.components.sql.schema import Definition, SchemaObject, definition_of, objects_of, user_databases
+from swarmbook.book.book import Book
+from swarmbook.components.sql.dependencies import named_definitions
+from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera
+from swarmbook.components.sql.schema import Definition, SchemaObject
 from swarmbook.components.sql.server import Server
-from swarmbook.components.sql.statements import (
-    NAME,
-    TABLE,
-    Statement,
-    database_and_table,
-    names_in,
-    rewrite_for_galera,
-    split,
-    substitute,
-)
+from swarmbook.components.sql.splitting import UnclearSection, UnterminatedStatement, split, up_section
+from swarmbook.components.sql.statements import NAME, Statement, names_in, quote, substitute
+from swarmbook.components.sql.table_change import TableChange, table_change
 from swarmbook.components.sql.target import Target
 
 _MAX_BYTES = 1 << 20
-#: The SET statements that a script may contain. Galera replicates these settings together with a schema change. With
-#: any other setting, the change could succeed on one member and fail on the rest.
+#: The SET statements that a script may contain. These settings reach the other members together with a schema change.
+#: With any other setting, the change could succeed on one member and fail on the rest.
 _ALLOWED_SET_PATTERN = (
     r"SET (NAMES utf8\w*( COLLATE \w+)?|(SESSION )?(foreign_key_checks|sql_mode|time_zone)\s*=\s*('[^']*'|\w+))$"
 )
+_DEFAULT_SETTINGS = "SET NAMES utf8mb4, sql_mode = DEFAULT, time_zone = DEFAULT, foreign_key_checks = DEFAULT"
 _DDL = (
     r"(CREATE (OR REPLACE )?|ALTER (ONLINE |IGNORE )*|DROP |RENAME |OPTIMIZE |ANALYZE )"
     r"(TABLES?|SEQUENCE|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|((UNIQUE|FULLTEXT|SPATIAL) )?INDEX)\b|TRUNCATE "
-)
-_DML = r"(INSERT|REPLACE|UPDATE|DELETE)\b"
-_ALGORITHM_OR_LOCK_CLAUSE = r"\b(ALGORITHM|LOCK)\s*=?\s*(DEFAULT|INSTANT|NOCOPY|INPLACE|COPY|NONE|SHARED|EXCLUSIVE)\b"
-_CHILD_TABLES_QUERY = """SELECT CONSTRAINT_SCHEMA, TABLE_NAME, UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME
-FROM information_schema.REFERENTIAL_CONSTRAINTS"""
-_TRIGGERS_QUERY = (
-    "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = %s"
 )
 
 
@@ -49,31 +39,35 @@ class ScriptStatement:
     """One statement of a schema change.
 
     Args:
-        id: Its ID in the journal, which also depends on the earlier statements.
-        session: The USE and SET statements to run before it.
-        table: The table that it alters, if it is ALTER TABLE, CREATE INDEX or DROP INDEX.
-        clauses: The changes to that table, in the syntax of ALTER TABLE.
+        id: Its ID in the journal, which also depends on the file's path and the earlier statements.
+        released_id: Its ID in the journal of release 0.3.0, which ignores the file's folder.
+        previous_id: The ID of the statement before it; empty for the first.
+        database: Its default database.
+        settings: The SET statements to run before it.
+        change: Its parts, if it is ALTER TABLE, CREATE INDEX or DROP INDEX.
     """
 
     number: int
     id: str
+    released_id: str
+    previous_id: str
     statement: Statement
-    session: tuple[str, ...]
-    table: SchemaObject | None = None
-    clauses: str = ""
+    database: str
+    settings: tuple[str, ...]
+    change: TableChange | None
 
-    @property
-    def changes_rows(self) -> bool:
-        return bool(self.statement.match(_DML))
+    def start_session(self, run: Callable[[bytes], object]) -> None:
+        """Select the statement's database and settings."""
+        # Nothing can be changed in information_schema, so it stands for "no database".
+        use = f"USE {quote(self.database or 'information_schema')}"
+        for sql in (_DEFAULT_SETTINGS, use, *self.settings):
+            run(sql.encode())
 
-    def run(self, server: Server, algorithm: str = "") -> None:
-        """Run the statement. With an algorithm, it fails instead of falling back to a slower one."""
-        for setting in self.session:
-            server.rows(setting)
-        if self.table:
-            server.rows(f"ALTER TABLE {self.table.quoted} {algorithm and f'ALGORITHM={algorithm},'} {self.clauses}")
-        else:
-            server.rows(self.statement.text)
+    def run(self, server: Server, options: str = "") -> None:
+        """Run the statement. With an ALGORITHM option, it fails instead of falling back to a slower algorithm."""
+        self.start_session(server.run)
+        server.run(replicable(self.change.statement(options) if self.change else self.statement))
+        server.reset_session()
 
 
 def refusal_error(where: str, seen: str, next: str = "correct the SQL, and repeat the command") -> UsageError:
@@ -83,26 +77,28 @@ def refusal_error(where: str, seen: str, next: str = "correct the SQL, and repea
     )
 
 
-def table_change(statement: Statement, database: str) -> tuple[SchemaObject | None, str]:
-    """Return the table that a statement alters and the clauses, without ALGORITHM and LOCK.
-
-    Example:
-        >>> table_change(Statement(b"CREATE INDEX i ON shop.t (a) LOCK=NONE"), "app")
-        (SchemaObject(database='shop', name='t', kind='TABLE'), 'ADD INDEX i (a)')
-    """
-    if found := statement.match(rf"ALTER (?:ONLINE )?TABLE (?!IF )(?P<table>{TABLE})(.+)"):
-        clauses = found[2]
-    elif found := statement.match(rf"(CREATE|DROP) ((?:\w+ )?INDEX .*?{NAME}) ON (?P<table>{TABLE})(.*)"):
-        clauses = f"{'DROP' if found[1].upper() == 'DROP' else 'ADD'} {found[2]}{found[4]}"
-    else:
-        return None, ""
-    return SchemaObject(*database_and_table(found["table"], database)), substitute(
-        rf",?\s*{_ALGORITHM_OR_LOCK_CLAUSE}", "", clauses
-    ).strip(", \t\r\n")
+def script_file(book: Book) -> Path:
+    """Return the absolute path of ``alter_file``."""
+    return Path(os.path.abspath(book.cluster.root / Path(book.params.alter_file).expanduser()))
 
 
-def _statements(target: Target) -> Iterator[Statement]:
-    params = target.book.params
+def path_in_project(file: Path, project: Path) -> str:
+    """Return a file's path within the nearest Git checkout or the project; empty if it is in neither."""
+    for folder in file.parents:
+        if folder.resolve() == project.resolve() or (folder / ".git").exists():
+            return file.relative_to(folder).as_posix()
+    return ""
+
+
+def _script_name(book: Book) -> str:
+    if not book.params.alter_file:
+        return ""
+    file = script_file(book)
+    return "./" + (path_in_project(file, book.cluster.root) or f"{file.parent.name}/{file.name}")
+
+
+def _statements(book: Book) -> list[Statement]:
+    params = book.params
     if bool(params.alter_sql) == bool(params.alter_file):
         raise refusal_error(
             "alter_sql, alter_file", "exactly one must be set", "swarmbook alter PARAMS 'ALTER TABLE ...'"
@@ -110,7 +106,7 @@ def _statements(target: Target) -> Iterator[Statement]:
     data = params.alter_sql.encode()
     try:
         if params.alter_file:
-            with (target.book.cluster.root / Path(params.alter_file).expanduser()).open("rb") as file:
+            with script_file(book).open("rb") as file:
                 data = file.read(_MAX_BYTES + 1)
         if len(data) > _MAX_BYTES:
             raise refusal_error(
@@ -118,93 +114,73 @@ def _statements(target: Target) -> Iterator[Statement]:
             )
         text = data.decode("utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig")
         # The last statement needs no delimiter.
-        script = text.replace("\r\n", "\n") + "\n" + [";", *re.findall(r"(?im)^DELIMITER +(\S+)", text)][-1]
-        return iter([each for each in split([script.encode()]) if each.code])
+        delimiters = [";", *re.findall(r"(?im)^DELIMITER +(\S+)", text)]
+        script = text.replace("\r\n", "\n") + "\n" + delimiters[-1]
+        return [statement for statement in up_section(split([script.encode()])) if statement.code]
     except (OSError, UnicodeError) as error:
         raise refusal_error(params.alter_file, str(error), "name a readable file in UTF-8") from None
-    except ValueError:
+    except UnclearSection as error:
+        raise refusal_error(params.alter_file or "alter_sql", str(error)) from None
+    except UnterminatedStatement:
         raise refusal_error(params.alter_file or "alter_sql", "a quote or a comment is not closed") from None
+
+
+def _table_change(target: Target, statement: Statement, database: str) -> TableChange | None:
+    change = table_change(statement, database)
+    if change is None:
+        return None
+    table = SchemaObject(target.stored_name(change.table.database), target.stored_name(change.table.name))
+    return replace(change, table=table)
 
 
 def read_script(target: Target) -> list[ScriptStatement]:
     """Read the statements that the parameters give."""
     params = target.book.params
-    database, settings, items = params.alter_database or params.mariadb_database, list[str](), list[ScriptStatement]()
-    digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
-    for number, statement in enumerate(_statements(target), 1):
-        digest.update(
-            " ".join(statement.code.split()).encode()
-            + statement.data[500:].strip() * statement.data.startswith(b"INSERT")
-        )
-        if use := statement.match(rf"USE\b\s*({NAME})$"):
+    database = params.alter_database or params.mariadb_database
+    digest = hashlib.sha256(f"{database} {_script_name(target.book)}".encode())
+    released_digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
+    settings = []
+    items: list[ScriptStatement] = []
+    for number, statement in enumerate(_statements(target.book), 1):
+        # The code of an INSERT includes only its beginning.
+        rest = statement.data[500:].strip() if statement.data.startswith(b"INSERT") else b""
+        code = Statement.of(statement.code).data.decode(errors="replace")
+        digest.update(substitute(r"\s+", " ", code).encode() + rest)
+        released_digest.update(" ".join(code.split()).encode() + rest)
+        if use := statement.match(rf"USE ({NAME})$"):
             (database,) = names_in(use[1])
         elif statement.match(_ALLOWED_SET_PATTERN):
             settings.append(statement.text)
-        elif statement.match(f"{_DDL}|{_DML}") or statement.has_definer:
-            adapted = rewrite_for_galera(statement, partial(target.definer, database))
-            session = (*([f"USE `{database.replace('`', '``')}`"] if database else []), *settings)
+        elif statement.match(_DDL) or statement.changes_rows or statement.stored_object:
+            adapted = rewrite_for_galera(statement, database, target.definer)
             items.append(
                 ScriptStatement(
-                    number, f"alter {digest.hexdigest()}", adapted, session, *table_change(adapted, database)
+                    number=number,
+                    id=f"alter {digest.hexdigest()}",
+                    released_id=f"alter {released_digest.hexdigest()}",
+                    previous_id=items[-1].id if items else "",
+                    statement=adapted,
+                    database=database,
+                    settings=tuple(settings),
+                    change=_table_change(target, adapted, database),
                 )
             )
         elif not statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):
             # BEGIN and COMMIT are skipped, because each statement is committed separately. Anything else is refused.
-            raise refusal_error(
-                f"statement {number}", f"{' '.join(statement.code.split()[:2])[:40]} is not supported here"
-            )
+            opening = " ".join(statement.code.split()[:2])[:40]
+            raise refusal_error(f"statement {number}", f"{opening} is not supported here; see docs/alter.md")
     if not items:
         raise refusal_error(params.alter_file or "alter_sql", "there is no statement")
     return items
 
 
-def triggers_of(server: Server, table: SchemaObject) -> list[SchemaObject]:
-    """List a table's triggers."""
-    return [
-        SchemaObject(table.database, name, "TRIGGER")
-        for (name,) in server.rows(_TRIGGERS_QUERY, table.database, table.name)
-    ]
-
-
-def child_tables_by_parent(server: Server) -> dict[SchemaObject, list[SchemaObject]]:
-    """Return the tables that have a foreign key, by the table that the key refers to."""
-    found: dict[SchemaObject, list[SchemaObject]] = {}
-    for row in server.rows(_CHILD_TABLES_QUERY):
-        found.setdefault(SchemaObject(*row[2:]), []).append(SchemaObject(*row[:2]))
-    return found
-
-
-def _named_objects(objects: Iterable[SchemaObject], sql: str) -> list[SchemaObject]:
-    names = {name.lower() for name in names_in(sql)}
-    return [each for each in objects if each.name.lower() in names]
-
-
-def named_definitions(server: Server, items: Iterable[ScriptStatement]) -> dict[SchemaObject, Definition]:
-    """Read the definitions of all objects whose names occur in the statements."""
-    # Switch to the mysql database to get fully qualified names: a view's definition omits the name of the default
-    # database.
-    server.rows("USE mysql")
-    objects = objects_of(server, user_databases(server))
-    return {
-        each: definition_of(server, each)
-        for each in _named_objects(objects, " ".join(item.statement.text for item in items))
-    }
-
-
-def involved_definitions(server: Server, items: Iterable[ScriptStatement]) -> dict[SchemaObject, Definition]:
-    """Read the named objects, their triggers and child tables, and everything that those depend on."""
-    found, children = named_definitions(server, items), child_tables_by_parent(server)
-    objects = objects_of(server, user_databases(server))
-    pending = [other for each in found for other in (*children.get(each, ()), *triggers_of(server, each))]
-    pending += _named_objects(objects, " ".join(each.sql for each in found.values()))
-    for each in pending:
-        if each not in found:
-            found[each] = definition_of(server, each)
-            pending += _named_objects(objects, found[each].sql)
-    return found
-
-
 def fingerprint(definitions: Mapping[SchemaObject, Definition]) -> str:
-    """Hash object definitions. The hash ignores counters, and the underscores that a copy adds to constraint names."""
-    texts = (f"{each} {definitions[each].sql}" for each in sorted(definitions))
-    return hashlib.sha256(re.sub(r" AUTO_INCREMENT=\d+|(?<=CONSTRAINT `)_+", "", "\n".join(texts)).encode()).hexdigest()
+    """Hash definitions without their counters and the leading underscores of constraints. The journal stores it."""
+    text = "\n".join(f"{item} {definitions[item].sql}" for item in sorted(definitions))
+    stable = re.sub(r" AUTO_INCREMENT=\d+|(?<=CONSTRAINT `)_+", "", text)
+    return hashlib.sha256(stable.encode(errors="surrogateescape")).hexdigest()
+
+
+def current_fingerprint(server: Server, items: Iterable[ScriptStatement]) -> str:
+    """Hash the definitions of the objects that some statements name."""
+    return fingerprint(named_definitions(server, [item.statement.text for item in items]))

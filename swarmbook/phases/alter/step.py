@@ -1,87 +1,134 @@
-"""Choose how each statement of a schema change runs, and run it."""
+"""Plan a schema change, run it, and compare the members."""
 
 from __future__ import annotations
 
 import contextlib
-import time
-from collections.abc import Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
-from swarmbook.base.activity import doing
-from swarmbook.base.errors import SwarmbookError, WorldError
+from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.components.galera.comparison import compare_contents, compare_schemas
+from swarmbook.components.sql.appliers import time_zones_restored
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.alter.analysis import Analysis, analyze
-from swarmbook.phases.alter.online import change_through_copy, leftovers_of, remove_leftovers
+from swarmbook.phases.alter.copy import TableCopy
+from swarmbook.phases.alter.execution import finish_copy, run_statement
+from swarmbook.phases.alter.index import build_indexes
+from swarmbook.phases.alter.methods import DIRECT, INSTANT, ONLINE_INDEX, Choice, choose_methods, round_up
 from swarmbook.phases.alter.progress import PendingWork, pending_work
-from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal_error
+from swarmbook.phases.alter.script import ScriptStatement, current_fingerprint, refusal_error
 from swarmbook.phases.alter.trial import Trial, load_trial
 
-INSTANT, DIRECT, COPY = "instant", "direct", "pt-online-schema-change"
-#: A cautious rate at which a member rebuilds a table, in bytes per second. A trial replaces this estimate.
-_REBUILD_BYTES_PER_S = 10e6
-#: The longest table name for which pt-online-schema-change's tables `_NAME_new` and `_NAME_old` fit into MariaDB's
-#: limit of 64 characters.
+#: The longest table name for which `_NAME_new` and `_NAME_old` fit into MariaDB's limit of 64 characters.
 _MAX_COPY_TABLE_NAME_LENGTH = 59
+#: After an instant change, the members' rows are compared only up to this size, so that the command stays quick.
+_MAX_COMPARED_BYTES = 100e6
+#: This entry of the journal exists from the start of a change until the members have been found equal.
+_COMPARISON_ID = "comparison of the members"
 
 
 @dataclass(frozen=True)
 class SchemaChange:
-    """The state of a schema change: its remaining statements, their analyses, the trial result and the journal."""
+    """The state of a schema change.
+
+    Args:
+        analyses: The analyses of the remaining statements.
+        ran: The IDs of the statements that this run has applied.
+        comparison: The comparison of the members.
+    """
 
     state: PendingWork
-    analyses: list[Analysis]
-    trial: Trial | None
-    journal: Mapping[str, Any]
+    analyses: Sequence[Analysis] = ()
+    trial: Trial | None = None
+    ran: frozenset[str] = frozenset()
+    comparison: Sequence[Check] = ()
 
 
-def round_up(value: float) -> int:
-    """Round up to 1, 2, 5, 10 and so on, so that a plan stays valid while a table grows a little."""
-    return next(step for power in range(20) for digit in (1, 2, 5) if (step := int(digit * 10**power)) >= value)
+def _obstacle_in_cluster(target: Target, state: PendingWork, copy: TableCopy) -> str:
+    if not target.agent.term and len(target.agents) > 1:
+        return "several members accept writes; deploy the endpoint"
+    if len(copy.table.name) > _MAX_COPY_TABLE_NAME_LENGTH or "," in str(copy.table):
+        return "the table's name is too long or has a comma"
+    is_unfinished = any(other.table == copy.table for other in state.unfinished_copies.values())
+    if not is_unfinished and copy.leftovers(target.server):
+        return f"a table {copy.new.name} or {copy.old.name} exists"
+    return ""
 
 
-def choose_method(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> tuple[str, int]:
-    """Return the method for a statement, and the seconds for which writes pause at most. This is a pure function.
-
-    Raises:
-        UsageError: The statement is neither short nor safe to copy.
-    """
-    if not analysis.reads_rows:
-        return INSTANT, 1
-    pause_s = round_up(trial.seconds[analysis.item.id] if trial else analysis.size / _REBUILD_BYTES_PER_S)
-    if pause_s <= max_pause_s:
-        return DIRECT, pause_s
-    if not analysis.obstacle:
-        return COPY, 1
-    raise refusal_error(
-        f"statement {analysis.item.number}",
-        f"it could stop all writes for {pause_s} s, and cannot run on a copy, because {analysis.obstacle}",
-        f"to measure the pause, add --try; to accept it, add --max-pause {pause_s}",
-    )
-
-
-def _add_cluster_copy_obstacles(target: Target, state: PendingWork, analysis: Analysis) -> Analysis:
-    if (table := analysis.item.table) is None:
+def _with_cluster_obstacle(target: Target, state: PendingWork, analysis: Analysis) -> Analysis:
+    if analysis.obstacle or analysis.item.change is None:
         return analysis
-    obstacles = {
-        analysis.obstacle: bool(analysis.obstacle),
-        "several members accept writes; deploy the endpoint": not target.agent.term and len(target.agents) > 1,
-        "the table's name is too long or has a comma": len(table.name) > _MAX_COPY_TABLE_NAME_LENGTH
-        or "," in str(table),
-        f"a table _{table.name}_new or _{table.name}_old exists": table not in state.unfinished_copies.values()
-        and bool(leftovers_of(target.server, table)),
-    }
-    return replace(analysis, obstacle=next((reason for reason, applies in obstacles.items() if applies), ""))
+    return replace(analysis, obstacle=_obstacle_in_cluster(target, state, TableCopy(analysis.item.change.table)))
+
+
+def _planned_change(seen: SchemaChange, analysis: Analysis, choice: Choice) -> Change:
+    item = analysis.item
+    code = item.statement.code.encode(errors="ignore").decode()  # The code of an INSERT may end within a character.
+    text = f"{item.number}. {mask(' '.join(code.split()))[:500]}"
+    basis = "estimated without a trial"
+    if seen.trial:
+        basis = f"took {seen.trial.seconds[item.id]:.2f} s with {seen.trial.setting}"
+    risks = list(analysis.losses)
+    if item.id in seen.state.repeated:
+        risks.append("runs again")
+    details = (f"tables of up to {round_up(analysis.size / 1e6):,} MB", basis, *risks)
+    # The plan shows only the beginning of the statement, so include the ID, which is a hash of the whole statement.
+    things = (item.id, text, choice.method, str(choice.pause_s), *details)
+    return Change("cluster", Action.ALTER, things, Word.DESTROY if risks else None)
+
+
+def _tables_to_compare(target: Target, seen: SchemaChange, methods: dict[str, str]) -> list[str]:
+    """List the tables for which each member computes values itself, and those that an earlier run has not compared."""
+    tables = set(seen.state.journal.get(_COMPARISON_ID, {}).get("tables", ()))
+    for analysis in seen.analyses:
+        item = analysis.item
+        is_quick = methods[item.id] == INSTANT and analysis.size <= _MAX_COMPARED_BYTES
+        if item.change and analysis.writes_values and (is_quick or methods[item.id] == DIRECT):
+            tables.add(target.stored_name(str(item.change.resulting_table(item.database))))
+    return sorted(tables)
+
+
+def _compare_members(target: Target, tables: list[str]) -> list[Check]:
+    checks = compare_schemas(target.book)
+    if tables:
+        checks += compare_contents(target.book, tables)
+    if all(check.ok for check in checks):
+        target.delete_journal_entry(_COMPARISON_ID)
+    return checks
+
+
+def _finish_interrupted_work(target: Target, state: PendingWork) -> None:
+    for id in state.unfinished_copies:
+        finish_copy(target, id)
+    for id, entry in state.journal.items():
+        if id in state.unfinished_indexes:
+            build_indexes(target, state.unfinished_indexes[id])
+            target.write_journal_entry(id, **entry | {"indexes": None, "done": True})
+        elif entry.get("indexes"):  # No member has these indexes.
+            target.write_journal_entry(id, **entry | {"indexes": None})
+    # The real result of an interrupted statement may differ from its result in the temporary server.
+    for item in state.applied:
+        if item.id in (*state.unfinished_copies, *state.unfinished_indexes):
+            after = current_fingerprint(target.server, [item])
+            target.write_journal_entry(item.id, **target.journal()[item.id] | {"after": after})
+
+
+def _outcome(seen: SchemaChange, item: ScriptStatement) -> str:
+    if item.id in seen.ran:
+        return f"applied: {seen.state.journal[item.id]['method']}"
+    if item.id in seen.state.journal:
+        return "applied earlier, and not run now; to run it, add --again"
+    return "applied earlier from a file of this name, and not run now; to run it, add --again"
 
 
 class ChangeSchema(Step[SchemaChange | None, Params]):
-    """Run each statement instantly, directly or through a copy, and record it in the cluster's journal."""
+    """Run each statement instantly, directly, member by member or through a copy. Then compare the members."""
 
     name = "schema change"
 
@@ -92,95 +139,75 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         if book.params.alter_trial == "run":
             return None
         with open_target(book) as target:
-            if not (state := pending_work(target)).items:
-                return SchemaChange(state, [], None, target.journal())
+            state = pending_work(target, again=book.params.alter_again)
+            if not state.items:
+                return SchemaChange(state)
             target.require_writable()
-            analyses = analyze(target, state.items, state.definitions)
-            target.require_capacity(max(each.size * each.reads_rows for each in analyses))
-            analyses = [_add_cluster_copy_obstacles(target, state, each) for each in analyses]
-            return SchemaChange(state, analyses, load_trial(book, state), target.journal())
+            analyses = [_with_cluster_obstacle(target, state, analysis) for analysis in analyze(target, state)]
+            sizes = [analysis.size for analysis in analyses if analysis.reads_rows or analysis.volatile_columns]
+            target.require_capacity(max(sizes, default=0))
+            return SchemaChange(state, analyses, load_trial(book, state))
 
     def plan(self, wanted: Params, seen: SchemaChange | None) -> list[Change]:
         if seen is None:
             return []
-        if (trial := seen.trial) and trial.error:
+        if seen.trial and seen.trial.error:
             raise refusal_error(
                 "the trial",
-                trial.error,
+                seen.trial.error,
                 "correct the SQL or the data, take a backup, and repeat the command with --try",
             )
-        if seen.analyses and not trial and wanted.alter_trial == "required":
+        if seen.analyses and not seen.trial and wanted.alter_trial == "required":
             raise refusal_error("alter_trial", "this change has no current trial", "repeat the command with --try")
-        changes = [
-            Change("cluster", Action.REMOVE_COPY, (str(each),)) for each in seen.state.unfinished_copies.values()
-        ]
-        for analysis in seen.analyses:
-            item, (method, pause_s) = analysis.item, choose_method(analysis, trial, wanted.alter_max_pause)
-            # The plan shows only the beginning of the statement, so include the ID, which is a hash of the whole
-            # statement.
-            text = f"{item.number}. {mask(' '.join(item.statement.code.split()))[:500]}"
-            basis = (
-                f"took {trial.seconds[item.id]:.2f} s with {trial.setting}" if trial else "estimated without a trial"
-            )
-            details = (f"tables of up to {round_up(analysis.size / 1e6):,} MB", basis, *analysis.losses)
-            word = Word.DESTROY if analysis.losses else None
-            changes.append(Change("cluster", Action.ALTER, (item.id, text, method, str(pause_s), *details), word))
+        changes = []
+        for copy in seen.state.unfinished_copies.values():
+            changes.append(Change("cluster", Action.REMOVE_COPY, (str(copy.table),)))
+        for id, build in seen.state.unfinished_indexes.items():
+            things = (id, build.statement, ONLINE_INDEX, "1", "finishes an interrupted build")
+            changes.append(Change("cluster", Action.ALTER, things))
+        choices = choose_methods(seen.analyses, seen.trial, wanted.alter_max_pause)
+        for analysis, choice in zip(seen.analyses, choices):
+            changes.append(_planned_change(seen, analysis, choice))
+        if not changes and _COMPARISON_ID in seen.state.journal:
+            changes.append(Change("cluster", Action.COMPARE, ("the members",)))
         return changes
 
-    def apply(self, book: Book, wanted: Params, seen: SchemaChange | None, changes: list[Change]) -> None:
+    def apply(self, book: Book, wanted: Params, seen: SchemaChange | None, changes: list[Change]) -> SchemaChange:
         assert seen is not None
         methods = {change.label: change.method for change in changes if change.action is Action.ALTER}
-        with open_target(book) as target:
-            for id, table in seen.state.unfinished_copies.items():
-                remove_leftovers(target.server, table)
-                target.write_journal_entry(id, **{**seen.journal[id], "copying": None})
+        statements = [*seen.state.applied, *seen.state.items]
+        sets_time_zone = any("time_zone" in setting.lower() for setting in statements[-1].settings)
+        with open_target(book) as target, time_zones_restored(target) if sets_time_zone else contextlib.nullcontext():
+            tables = _tables_to_compare(target, seen, methods)
+            target.write_journal_entry(_COMPARISON_ID, tables=tables)
+            _finish_interrupted_work(target, seen.state)
+            for id in seen.state.repeated:
+                target.delete_journal_entry(id)
             for count, analysis in enumerate(seen.analyses, len(seen.state.applied)):
                 try:
-                    _run(target, analysis, methods[analysis.item.id])
+                    run_statement(target, analysis, methods[analysis.item.id])
                 except WorldError as error:
+                    command = "the command without --again" if wanted.alter_again else "the command"
                     raise WorldError(
                         f"statement {analysis.item.number} did not finish; earlier statements applied: {count}",
                         where=target.node,
                         seen=error.seen,
-                        next="fix the cause, and repeat the command, which cleans up and continues with this statement",
+                        next=f"fix the cause, and repeat {command}, which cleans up and continues with this statement",
                         code=error.code,
                     ) from None
+            comparison = _compare_members(target, tables)
+            return SchemaChange(pending_work(target), ran=frozenset(methods), comparison=comparison)
 
     def verify(self, wanted: Params, seen: SchemaChange | None) -> list[Check]:
         if seen is None:
             return []
-        rows = [
-            Check("cluster", f"statement {item.number}", "applied", f"applied: {seen.journal[item.id]['method']}", True)
-            for item in seen.state.applied
-        ]
-        rows += [equal("cluster", f"statement {item.number}", "applied", "not applied") for item in seen.state.items]
-        return [*rows, equal("cluster", "unfinished copies", 0, len(seen.state.unfinished_copies))]
+        checks = []
+        for item in seen.state.applied:
+            checks.append(Check("cluster", f"statement {item.number}", "applied", _outcome(seen, item), ok=True))
+        for item in seen.state.items:
+            checks.append(equal("cluster", f"statement {item.number}", "applied", "not applied"))
+        checks.append(equal("cluster", "unfinished copies", 0, len(seen.state.unfinished_copies)))
+        return [*checks, *seen.comparison]
 
 
 change = ChangeSchema()
-
-
-def _run(target: Target, analysis: Analysis, method: str) -> None:
-    item, server, started = analysis.item, target.server, time.monotonic()
-    entry = {"method": method, "before": analysis.before, "after": analysis.after}
-    table = item.table if method == COPY else None
-    target.write_journal_entry(item.id, **entry, done=False, copying=table and [table.database, table.name])
-    if table:
-        try:
-            change_through_copy(target, table, item.clauses)
-        except BaseException:
-            # Ignore a failed cleanup, for example if the writer has died. The next run removes the leftovers.
-            with contextlib.suppress(SwarmbookError):
-                remove_leftovers(server, table)
-            raise
-        remove_leftovers(server, table)
-    else:
-        server.rows("BEGIN")  # Use one transaction, so that the row change and its journal entry commit together.
-        with doing(target.node, f"statement {item.number}"):
-            item.run(server, analysis.algorithm)
-        target.book.transcript.record(
-            target.node, f"mariadb   # statement {item.number}", 0, time.monotonic() - started
-        )
-    after = fingerprint(named_definitions(server, [item]))
-    target.write_journal_entry(item.id, method=f"{method}, {time.monotonic() - started:.1f} s", after=after, done=True)
-    server.rows("COMMIT")

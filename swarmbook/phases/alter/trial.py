@@ -7,8 +7,9 @@ import hashlib
 import json
 import time
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from datetime import datetime, timezone
+from functools import partial
 from pathlib import Path
 
 from swarmbook.base.activity import doing
@@ -27,14 +28,16 @@ from swarmbook.components.sql.target import open_target
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.phases.alter.progress import PendingWork, pending_work
-from swarmbook.phases.alter.script import fingerprint, named_definitions, refusal_error
+from swarmbook.phases.alter.script import current_fingerprint, fingerprint, refusal_error
+from swarmbook.phases.alter.sizes import involved_size, table_size
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
 
 _RESULT_LIFETIME_S = 7 * 86_400
 #: A trial uses the same container and folder names as a test restore, so that either one cleans up after a killed run
 #: of the other.
-_CONTAINER, _FOLDER = "swarmbook-trial", "trial"
+_CONTAINER = "swarmbook-trial"
+_FOLDER = "trial"
 _HARDWARE_PROBE = Probe(
     sh(
         """awk -v cores=$(nproc) '/^MemTotal/ { printf "%d cores, %.0f GiB\\n", cores, $2 / 1048576 }' /proc/meminfo | as hardware"""
@@ -45,12 +48,26 @@ _HARDWARE_PROBE = Probe(
 
 @dataclass(frozen=True)
 class Trial:
-    """A trial's Unix time, its backup and hardware, each statement's duration by ID, and the first failure, if any."""
+    """The result of a trial.
+
+    Args:
+        at: Its Unix time.
+        setting: Its backup and hardware.
+        seconds: Each statement's duration, by ID.
+        error: The first failure, if any.
+        sizes: The bytes that each statement's tables had in the backup, by ID.
+    """
 
     at: float
     setting: str
     seconds: dict[str, float]
     error: str = ""
+    sizes: dict[str, int] = field(default_factory=dict)
+
+    def expected_seconds(self, id: str, size: int) -> float:
+        """Scale a statement's duration by the growth of its tables since the backup."""
+        growth = size / max(self.sizes.get(id, 0), 1)
+        return self.seconds[id] * max(growth, 1)
 
 
 def _result_file(book: Book, state: PendingWork) -> Path:
@@ -69,7 +86,9 @@ def load_trial(book: Book, state: PendingWork) -> Trial | None:
 
 @contextlib.contextmanager
 def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[Server]:
-    host, image, folder = book.fleet[node], deployed_image(book, "galera"), f"{data_folder(book.params)}/{_FOLDER}"
+    host = book.fleet[node]
+    image = deployed_image(book, "galera")
+    folder = f"{data_folder(book.params)}/{_FOLDER}"
     try:
         fetch(book, repository_of(book), node, snapshot, image, _CONTAINER, folder)
         # Put temporary files on the disk. /tmp is in memory, and may be too small for sorting an index.
@@ -83,7 +102,9 @@ def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[Serv
 
 def _measure(server: Server, state: PendingWork, setting: str) -> Trial:
     seconds: dict[str, float] = {}
+    sizes: dict[str, int] = {}
     for item in state.items:
+        sizes[item.id] = involved_size(server, item, partial(table_size, server))
         started = time.monotonic()
         try:
             with doing(server.name, f"statement {item.number}"):
@@ -91,7 +112,7 @@ def _measure(server: Server, state: PendingWork, setting: str) -> Trial:
         except SqlFailed as error:
             return Trial(time.time(), setting, seconds, f"statement {item.number}: {error.seen}")
         seconds[item.id] = time.monotonic() - started
-    return Trial(time.time(), setting, seconds)
+    return Trial(time.time(), setting, seconds, sizes=sizes)
 
 
 @look(hosts=1, traces="a temporary container and the restored data directory")
@@ -100,9 +121,9 @@ def try_on_backup(book: Book) -> CheckTable:
     if book.params.alter_trial != "run":
         return CheckTable([])
     with open_target(book) as target:
-        if not (state := pending_work(target)).items:
+        if not (state := pending_work(target, again=book.params.alter_again)).items:
             return CheckTable([Check("cluster", "statements to try", "-", "none; all are applied", True)])
-        current = fingerprint(named_definitions(target.server, state.items))
+        current = current_fingerprint(target.server, state.items)
         if (snapshot := select_snapshot((contents_of(book) or Contents()).snapshots, "latest", owner_of(book))) is None:
             raise refusal_error("backup_repository", "there is no backup", "swarmbook backup PARAMS")
         require_series(book.params.mariadb_version, snapshot, repository_of(book).repository)
@@ -111,7 +132,7 @@ def try_on_backup(book: Book) -> CheckTable:
     hours = (datetime.now(timezone.utc) - snapshot.time).total_seconds() / 3600
     setting = f"snapshot {snapshot.short_id}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE_PROBE)}"
     with book.cluster.lock(f"{book.phase}: trial"), _restored_server(book, node, snapshot) as server:
-        if fingerprint(named_definitions(server, state.items)) != current:
+        if current_fingerprint(server, state.items) != current:
             raise refusal_error(
                 f"snapshot {snapshot.short_id}", "the schema has changed since this backup", "swarmbook backup PARAMS"
             )

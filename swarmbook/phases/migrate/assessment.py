@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
-from enum import IntEnum
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
+from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
+from swarmbook.components.sql.rewrite import CONVERTED_ENGINES
 from swarmbook.components.sql.schema import definition_of, objects_of
 from swarmbook.components.sql.server import SqlFailed
 from swarmbook.components.sql.target import required_space
 from swarmbook.model.checks import Check, CheckTable
-from swarmbook.phases.migrate.source import Source, open_source
+from swarmbook.phases.migrate.behaviour import behaviour_changes
+from swarmbook.phases.migrate.findings import BlockedMigration, Finding
+from swarmbook.phases.migrate.source import Source, addresses_of, connect, open_source
 
 #: A cautious rate for loading tables into three members, in bytes per second.
 _COPY_BYTES_PER_S = 4e6
-_CONVERTED_ENGINES = "('MyISAM', 'Aria', 'MEMORY', 'CSV', 'ARCHIVE')"
 _FROM_COLUMNS_SQL = "FROM information_schema.COLUMNS WHERE TABLE_SCHEMA IN %s"
 _DEFINER_VIEW_PREFIXES = {"VIEWS": "TABLE", "TRIGGERS": "TRIGGER", "ROUTINES": "ROUTINE", "EVENTS": "EVENT"}
 #: The MySQL collations that each MariaDB series lacks. Before a copy, the collations are also checked against the
@@ -27,30 +28,8 @@ _DEFINER_VIEW_PREFIXES = {"VIEWS": "TABLE", "TRIGGERS": "TRIGGER", "ROUTINES": "
 _MISSING_COLLATIONS = {"10.11": "_0900_|^gb18030", "11.8": "_(bg|bs|gl|ja|mn_cyrl|nb|nn|ru|sr_latn|zh)_0900_|^gb18030"}
 #: Without these privileges, information_schema hides objects.
 _READ_PRIVILEGES = ("SELECT", "SHOW VIEW", "TRIGGER", "EVENT")
-_MAX_LISTED = 20
-
-
-class BlockedMigration(IntEnum):
-    """The kind of migration that a finding prevents."""
-
-    NOTHING = 0
-    LIVE = 1  # Prevents a live migration only.
-    COPY = 2  # Prevents both a live migration and an offline copy.
-
-
-@dataclass(frozen=True)
-class Finding:
-    """One topic of the assessment. ``items`` is empty if there is no problem."""
-
-    topic: str
-    items: list[str]
-    advice: str
-    blocks: BlockedMigration = BlockedMigration.NOTHING
-
-    @property
-    def listed(self) -> str:
-        more = len(self.items) - _MAX_LISTED
-        return ", ".join(self.items[:_MAX_LISTED]) + f" and {more} more" * (more > 0)
+_LATE_AUTO_INCREMENT = """AND EXTRA LIKE '%%auto_increment%%' AND (TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) NOT IN
+(SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.STATISTICS WHERE SEQ_IN_INDEX = 1 AND COLUMN_NAME IS NOT NULL)"""
 
 
 def _schema_findings(source: Source) -> Iterator[Finding]:
@@ -62,16 +41,16 @@ def _schema_findings(source: Source) -> Iterator[Finding]:
 
     yield Finding(
         "tables that are not InnoDB",
-        tables(f"ENGINE IN {_CONVERTED_ENGINES}"),
+        tables(f"ENGINE IN {CONVERTED_ENGINES}"),
         "converted to InnoDB; a live migration locks them while it reads them",
     )
     unsupported = tables(
-        f"(ENGINE NOT IN {_CONVERTED_ENGINES} AND ENGINE <> 'InnoDB' OR TABLE_TYPE = 'SYSTEM VERSIONED')"
+        f"(ENGINE NOT IN {CONVERTED_ENGINES} AND ENGINE <> 'InnoDB' OR TABLE_TYPE = 'SYSTEM VERSIONED')"
     )
     yield Finding(
         "other engines and system versioning",
         unsupported,
-        "convert the tables, or import a dump",
+        "convert the tables, or import a dump from mariadb-dump --dump-history",
         BlockedMigration.COPY,
     )
     indexes = (
@@ -85,26 +64,50 @@ def _schema_findings(source: Source) -> Iterator[Finding]:
         "index a generated column instead",
         BlockedMigration.COPY,
     )
-    definers = {
-        name
-        for view, prefix in _DEFINER_VIEW_PREFIXES.items()
-        for name in names(f"SELECT DEFINER FROM information_schema.{view} WHERE {prefix}_SCHEMA IN %s")  # noqa: S608
-    }
+    columns = f"SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME {_FROM_COLUMNS_SQL}"
+    yield Finding(
+        "AUTO_INCREMENT columns that start no index",
+        names(f"{columns} {_LATE_AUTO_INCREMENT}"),
+        "InnoDB cannot number rows within a group; add an index that starts with the column",
+        BlockedMigration.COPY,
+    )
+    yield Finding(
+        "ENUM and SET values with a question mark",
+        names(f"{columns} AND LOCATE('?', COLUMN_TYPE)"),
+        "the server prints an emoji in such a value as ?; if it is one, convert the column to VARCHAR",
+    )
+    if not source.is_mariadb and source.series >= (8, 0):
+        constraints = "SELECT TABLE_SCHEMA, TABLE_NAME, CONSTRAINT_NAME FROM information_schema.TABLE_CONSTRAINTS"
+        yield Finding(
+            "CHECK constraints that are not enforced",
+            names(
+                f"{constraints} WHERE TABLE_SCHEMA IN %s AND CONSTRAINT_TYPE = 'CHECK' /*!80016 AND ENFORCED = 'NO' */"
+            ),
+            "MariaDB would enforce them; drop or enforce them",
+            BlockedMigration.COPY,
+        )
+    definers = set()
+    for view, prefix in _DEFINER_VIEW_PREFIXES.items():
+        definers.update(names(f"SELECT DEFINER FROM information_schema.{view} WHERE {prefix}_SCHEMA IN %s"))  # noqa: S608
     yield Finding("definers", sorted(definers), "replaced with a declared account that has ALL on the database")
     used = names(f"SELECT DISTINCT COLLATION_NAME {_FROM_COLUMNS_SQL} AND COLLATION_NAME IS NOT NULL")
     missing = [each for each in used if re.search(_MISSING_COLLATIONS[source.book.params.mariadb_version], each)]
     yield Finding("unsupported collations", missing, "convert to utf8mb4_unicode_520_ci", BlockedMigration.COPY)
-    json = names(f"SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME {_FROM_COLUMNS_SQL} AND DATA_TYPE = 'json'")
+    json = names(f"{columns} AND DATA_TYPE = 'json'")
     yield Finding("JSON columns", json, "stored as text; use JSON_EXTRACT instead of -> and ->> in queries")
     sequences = source.tables("TABLE_TYPE = 'SEQUENCE'")
     cached = [str(each) for each in sequences if source.server.value(f"SELECT cache_size FROM {each.quoted}")]  # noqa: S608
     yield Finding("sequences with a cache", cached, "ALTER SEQUENCE ... NOCACHE", BlockedMigration.LIVE)
 
 
-def _access_findings(source: Source) -> Iterator[Finding]:
+def _lacking_privileges(source: Source) -> list[str]:
     grants = [row[0] for row in source.server.rows("SHOW GRANTS")]
     granted = " ".join(each.partition(" ON ")[0] for each in grants if " ON *.* " in each)
-    lacking = [each for each in _READ_PRIVILEGES if each not in granted and "ALL PRIVILEGES" not in granted]
+    return [each for each in _READ_PRIVILEGES if each not in granted and "ALL PRIVILEGES" not in granted]
+
+
+def _access_findings(source: Source) -> Iterator[Finding]:
+    lacking = _lacking_privileges(source)
     yield Finding(
         "missing privileges", lacking, "GRANT them ON *.*; some objects are hidden without them", BlockedMigration.COPY
     )
@@ -120,6 +123,23 @@ def _access_findings(source: Source) -> Iterator[Finding]:
     except SqlFailed:
         accounts = ["unknown, because the login cannot read mysql.user"]
     yield Finding("accounts", accounts, "not copied; declare them in mariadb_users and mariadb_grants")
+
+
+def _unlogged_databases(source: Source) -> list[str]:
+    """List the databases that binlog_do_db or binlog_ignore_db keeps out of the binary log of any server."""
+    unlogged = set()
+    for address in addresses_of(source.book):
+        with contextlib.suppress(WorldError), connect(source.book, address) as member:
+            try:
+                status = member.server.first_row("SHOW MASTER STATUS")
+            except SqlFailed:
+                return ["unknown, because the login lacks BINLOG MONITOR"]
+            if status.get("Binlog_Do_DB"):
+                # The server takes "a,b" in one option as one name, but prints it like two. The comparison finds that.
+                unlogged |= set(source.databases) - set(status["Binlog_Do_DB"].split(","))
+            else:
+                unlogged |= set(source.databases) & set(status.get("Binlog_Ignore_DB", "").split(","))
+    return sorted(unlogged)
 
 
 def _replication_findings(source: Source) -> Iterator[Finding]:
@@ -140,7 +160,13 @@ def _replication_findings(source: Source) -> Iterator[Finding]:
         advice,
         BlockedMigration.LIVE,
     )
-    folded = ["lower_case_table_names"] * (source.variables["lower_case_table_names"] != "0")
+    yield Finding(
+        "databases filtered from the binary log",
+        _unlogged_databases(source) if supported else [],
+        "for a live migration, remove binlog_do_db and binlog_ignore_db",
+        BlockedMigration.LIVE,
+    )
+    folded = [] if source.variables["lower_case_table_names"] == "0" else ["lower_case_table_names"]
     yield Finding("case-insensitive table names", folded, "set the same value in mariadb_settings before the first run")
 
 
@@ -167,7 +193,10 @@ def assess(book: Book) -> CheckTable:
     if not book.params.migrate_from or book.params.migrate_dump or book.params.migrate_stage != "assess":
         return CheckTable([])
     with open_source(book) as source:
-        findings, size = findings_of(source), source.size
+        findings = findings_of(source)
+        size = source.size
+        if not _lacking_privileges(source):
+            findings += behaviour_changes(source)
     space = required_space(size, book.params.mariadb_binlog_days)
     facts = {
         "server": source.variables["version"],
@@ -175,9 +204,10 @@ def assess(book: Book) -> CheckTable:
         "estimated disk space": f"{space / 1e6:,.0f} MB on each member",
         "estimated copy time": f"{size / _COPY_BYTES_PER_S / 60:,.1f} minutes at {_COPY_BYTES_PER_S / 1e6:g} MB/s",
     }
-    rows = [Check("source", name, "-", value, True) for name, value in facts.items()]
-    for each in findings:
-        ok = not each.items or each.blocks < BlockedMigration.COPY
-        rows.append(Check("source", each.topic, each.advice if each.items else "-", each.listed or "none", ok))
-    book.keep_files({"assessment.txt": "".join(f"{each.topic}: {item}\n" for each in findings for item in each.items)})
+    rows = [Check("source", name, "-", value, ok=True) for name, value in facts.items()]
+    lines = []
+    for finding in findings:
+        rows.append(finding.check())
+        lines += [f"{finding.topic}: {item}\n" for item in finding.items]
+    book.keep_files({"assessment.txt": "".join(lines)})
     return CheckTable(rows, next="fix the failed findings on the source, and repeat the command")

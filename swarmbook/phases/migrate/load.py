@@ -1,99 +1,158 @@
-"""Send statements to the mariadb client in the writer's container."""
+"""Run the statements of an import or a copy on the writer."""
 
 from __future__ import annotations
 
-import contextlib
 import re
 import time
-from collections.abc import Collection, Iterable, Iterator
-from functools import cache, partial
+from collections.abc import Callable, Collection, Iterable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from functools import cache
 
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.base.errors import WorldError
 from swarmbook.base.text import describe_progress
-from swarmbook.components.sql.schema import SchemaObject
-from swarmbook.components.sql.server import SqlFailed, redact_row_values
-from swarmbook.components.sql.statements import Statement, quote, rewrite_for_galera
+from swarmbook.components.sql.appliers import time_zones_restored
+from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera, with_standalone_ids
+from swarmbook.components.sql.schema import SchemaObject, database_collation, user_databases
+from swarmbook.components.sql.server import Server, SqlFailed
+from swarmbook.components.sql.statements import Statement, quote
 from swarmbook.components.sql.target import Target
 
-#: In binary mode, the client runs none of its own commands, such as `system`. A failed statement is not printed.
-_CLIENT_COMMAND = (
-    "set -o pipefail; mariadb --binary-mode --comments --skip-reconnect --default-character-set=utf8mb4 --max-allowed-packet=1G "
-    "--init-command='SET max_statement_time = 0' 2>&1 > /dev/null | sed -n '/^ERROR/p' | tail -n 1 | cut -c -1000"
-)
-_DELIMITER = b"$swarmbook$"
+#: The session for definitions and rows that a server has printed. Their tables come in any order. A character set
+#: without a collation means its traditional default, such as utf8mb4_general_ci, which MariaDB 11.5 changed.
+EXPORT_SETTINGS = "SET foreign_key_checks = 0 /*M!110201 , character_set_collations = '' */"
+#: Short row changes are sent together up to this size, because each round trip to the writer may be slow.
+_BATCH_BYTES = 1 << 16
 
 
-def _script_chunks(target: Target, statements: Iterable[tuple[str, Statement]]) -> Iterator[bytes]:
-    current, definer = "", cache(target.definer)
-    buffer = bytearray(b"DELIMITER %s\n" % _DELIMITER)
-    for database, statement in statements:
-        parts = [rewrite_for_galera(statement, partial(definer, database)).data]
-        if database not in ("", current):
-            current, name = database, quote(database).encode()
-            parts[:0] = [b"CREATE DATABASE IF NOT EXISTS " + name, b"USE " + name]
-        for part in parts:
-            buffer += b"%s\n%s\n" % (part, _DELIMITER)
-        if len(buffer) > 1 << 16:
-            yield bytes(buffer)
-            buffer.clear()
-    yield bytes(buffer)
+@dataclass(frozen=True)
+class LoadStatement:
+    """A statement, its default database, and its name in errors. With an empty database, the previous one stays."""
+
+    database: str
+    statement: Statement
+    label: str = "a session setting"
 
 
-def load(target: Target, statements: Iterable[tuple[str, Statement]], size: int) -> None:
-    """Run statements, each in its database, and show the progress towards about ``size`` bytes.
+def adapted(target: Target, statements: Iterable[LoadStatement]) -> Iterator[LoadStatement]:
+    """Change the engines and definers."""
+    definer = cache(target.definer)
+    for entry in statements:
+        yield replace(entry, statement=rewrite_for_galera(entry.statement, entry.database, definer))
+
+
+def prepare_databases(server: Server, databases: Iterable[str], dropped: Iterable[SchemaObject]) -> None:
+    """Create the missing databases, and drop the objects that a load replaces."""
+    for database in sorted(databases):
+        if not database_collation(server, database):
+            server.rows(f"CREATE DATABASE {quote(database)}")
+    server.rows("SET foreign_key_checks = 0")
+    for item in dropped:
+        server.rows(f"DROP {item.kind} IF EXISTS {item.quoted}")
+    server.rows("SET foreign_key_checks = 1")
+
+
+def use_database(session: Server, database: str) -> None:
+    """Change the default database. Its name is sent as UTF-8, whatever the session's character set is."""
+    session.run(b"SET @swarmbook_charset = @@character_set_client, character_set_client = utf8mb4")
+    session.run(f"USE {quote(database)}".encode())
+    session.run(b"SET character_set_client = @swarmbook_charset")
+
+
+def database_selector(target: Target, session: Server, databases: Collection[str]) -> Callable[[str], None]:
+    """Return a function that changes a session's default database, if that is one of the user's ``databases``."""
+    current = ""
+
+    def select(database: str) -> None:
+        nonlocal current
+        if database != current and target.stored_name(database) in databases:
+            use_database(session, database)
+            current = database
+
+    return select
+
+
+def describe_failure(label: str, error: SqlFailed) -> str:
+    """Describe a failed statement, without the excerpt that follows a syntax error, which may contain rows."""
+    return f"{label}: " + re.sub(r" near '.*", "", error.seen or "")
+
+
+def _may_share_batch(statement: Statement) -> bool:
+    if len(statement.data) >= _BATCH_BYTES or not statement.changes_rows:
+        return False
+    # A batch reports only the warnings of its last statement, so text that may be invalid runs alone.
+    return "\N{REPLACEMENT CHARACTER}" not in statement.data.decode(errors="replace")
+
+
+def _batches(statements: Iterable[LoadStatement]) -> Iterator[list[LoadStatement]]:
+    batch: list[LoadStatement] = []
+    size = 0
+    for entry in statements:
+        length = len(entry.statement.data) if _may_share_batch(entry.statement) else _BATCH_BYTES
+        if batch and (size + length > _BATCH_BYTES or entry.database != batch[0].database):
+            yield batch
+            batch = []
+            size = 0
+        batch.append(entry)
+        size += length
+    if batch:
+        yield batch
+
+
+def _run_batch(session: Server, select: Callable[[str], None], batch: list[LoadStatement]) -> str:
+    """Run some statements, and return why they failed; empty if they succeeded."""
+    first = batch[0]
+    if len(batch) == 1:
+        label = first.label
+        sql = replicable(first.statement)
+    else:
+        label = f"{first.label} to {batch[-1].label}"
+        body = b"".join(entry.statement.data + b"\n;" for entry in batch)
+        sql = with_standalone_ids(b"BEGIN NOT ATOMIC %s END" % body)
+    try:
+        select(first.database)
+        # Dumps turn strict mode off, in which case the server replaces invalid characters with question marks.
+        if session.run(sql) and any("Incorrect string value" in warning for warning in session.warnings()):
+            return f"{label}: a string is not valid in its character set; start the file with the right SET NAMES"
+    except SqlFailed as error:
+        return describe_failure(label, error)
+    return ""
+
+
+def load(target: Target, statements: Iterable[LoadStatement], size: int) -> None:
+    """Run statements, and show the progress towards about ``size`` bytes.
 
     Raises:
-        WorldError: A statement failed, or the member accepted nothing for ``wait_timeout`` seconds.
+        WorldError: A statement failed, or took more than ``wait_timeout`` seconds.
     """
-    command = ("docker", "exec", "-i", target.agent.container, "bash", "-c", _CLIENT_COMMAND)
-    started, sent, complete, error = time.monotonic(), 0, False, "no progress within wait_timeout"
+    started = time.monotonic()
+    sent = 0
+    running: Future[str] | None = None
+
+    def await_batch() -> None:
+        if running and (failure := running.result()):
+            raise WorldError(
+                f"the load stopped after about {sent / 1e6:,.0f} MB, and its tables are incomplete",
+                where=target.node,
+                seen=failure,
+                next="fix the cause, and repeat the command, which replaces the incomplete tables",
+                code=Code.SQL_FAILED,
+            )
+
+    # The next batch is read while the writer runs the previous batch.
     with (
-        target.book.fleet[target.node].stream(*command) as channel,
+        time_zones_restored(target),
+        ThreadPoolExecutor(1) as pool,
+        target.connect(target.node, target.book.params.wait_timeout) as session,
         doing(target.node, "loading") as show,
-        contextlib.suppress(TimeoutError),
     ):
-        # The client has exited. Its output, which is read below, gives the reason.
-        with contextlib.suppress(OSError, EOFError):
-            for chunk in _script_chunks(target, statements):
-                channel.sendall(memoryview(chunk))
-                sent += len(chunk)
-                show(f"loaded {describe_progress(sent, size, sent / (time.monotonic() - started))}")
-            complete = True
-            channel.shutdown_write()
-        error = channel.makefile("rb").read(2000).decode(errors="replace") or "the connection to the member was lost"
-        if complete and channel.recv_exit_status() == 0:
-            record = f"mariadb --binary-mode < SQL   # {sent:,} bytes, in the member's container"
-            target.book.transcript.record(target.node, record, 0, time.monotonic() - started)
-            return
-    raise WorldError(
-        f"the load stopped after about {sent / 1e6:,.0f} MB, and its tables are incomplete",
-        where=target.node,
-        seen=redact_row_values(re.sub(r" at line \d+| near '.*", "", error.strip())),
-        next="fix the cause, and repeat the command, which replaces the incomplete tables",
-        code=Code.SQL_FAILED,
-    )
-
-
-def drop_statements(objects: Iterable[SchemaObject]) -> Iterator[tuple[str, Statement]]:
-    """Yield the statements that drop objects, in any order."""
-    yield "", Statement(b"SET foreign_key_checks = 0")
-    for item in objects:
-        yield "", Statement(f"DROP {item.kind} IF EXISTS {item.quoted}".encode())
-
-
-def require_collations(target: Target, collations: Collection[str]) -> None:
-    """Refuse collations that the cluster does not have."""
-    for name in sorted(collations):
-        try:
-            target.server.rows("DO '' COLLATE " + quote(name))
-        except SqlFailed as error:
-            # Error 1273 means an unknown collation. A known collation of another character set gives a different error.
-            if error.number == 1273:
-                raise UsageError(
-                    f"this version of MariaDB has no collation {name}; nothing was changed",
-                    where=target.node,
-                    next="convert the source's tables to a collation such as utf8mb4_unicode_520_ci, and repeat the command",
-                    code=Code.MIGRATION_REFUSED,
-                ) from None
+        select = database_selector(target, session, user_databases(target.server))
+        for batch in _batches(adapted(target, statements)):
+            await_batch()
+            running = pool.submit(_run_batch, session, select, batch)
+            sent += sum(len(entry.statement.data) for entry in batch)
+            show(f"loaded {describe_progress(sent, size, sent / (time.monotonic() - started))}")
+        await_batch()
+    target.book.transcript.record(target.node, f"mariadb < SQL   # {sent:,} bytes", 0, time.monotonic() - started)

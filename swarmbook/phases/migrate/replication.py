@@ -17,7 +17,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.target import Target
-from swarmbook.phases.migrate.copy import checksums, require_equal
+from swarmbook.phases.migrate.comparison import checksums, require_no_differences, row_differences
 from swarmbook.phases.migrate.source import Source, addresses_of, ca_of, password_of, snapshot
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -56,6 +56,10 @@ def set_source(target: Target, source: Source, position: str | None) -> None:
     domain = source.variables["wsrep_gtid_domain_id" if source.is_galera else "gtid_domain_id"]
     start = highest_gtids(position or "", f"{domain}-0-0")
     known = {each.partition("-")[0]: each for each in target.server.value("SELECT @@gtid_binlog_pos").split(",")}
+    # After going back, the source's position includes the cluster's own domain, in which the source logs nothing more.
+    own_domain = str(target.server.value("SELECT @@wsrep_gtid_domain_id"))
+    if own_domain != domain:
+        known.pop(own_domain, None)
     if hosts and highest_gtids(start, *(known.get(each.partition("-")[0], "") for each in start.split(","))) != start:
         raise WorldError(
             "the cluster already has later GTIDs in the source's domain, so replication would skip transactions",
@@ -72,7 +76,8 @@ def set_source(target: Target, source: Source, position: str | None) -> None:
 
 def install_login(target: Target, source: Source) -> None:
     """Give every member's agent the source's login. It is not stored in a table, because backups would keep it."""
-    book, folder = target.book, data_folder(target.book.params)
+    book = target.book
+    folder = data_folder(book.params)
     login = {"user": source.address.user, "password": password_of(book), "tls": source.encrypted}
     files = {
         f"{folder}/{CA_FILE.name}": ca_of(book),
@@ -101,7 +106,8 @@ def remove_login(target: Target) -> None:
 
 def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
     """Wait until the replica has applied a position. The wait continues as long as the replica makes progress."""
-    book, server = target.book, target.server
+    book = target.book
+    server = target.server
 
     def applied() -> str:
         return str(server.value("SELECT @@gtid_slave_pos"))
@@ -111,18 +117,26 @@ def catch_up(target: Target, position: str, timeout_s: float = 0) -> None:
         errors = status.get("Last_SQL_Errno"), status.get("Last_IO_Errno")
         if (errors[0] and errors[0] not in _TEMPORARY_ERRORS) or errors[1] == 1236:
             raise WorldError(
-                "the cluster cannot apply a change" if errors[0] else "the source no longer has the binary logs that the cluster needs",
-                where=target.node, seen=f"replication error {errors[0] or errors[1]}", next=RESTART_HINT,
+                "the cluster cannot apply a change"
+                if errors[0]
+                else "the source no longer has the binary logs that the cluster needs",
+                where=target.node,
+                seen=f"replication error {errors[0] or errors[1]}",
+                next=RESTART_HINT,
                 code=Code.REPLICATION_STOPPED,
-            )  # fmt: skip
+            )
         return applied() != before, status.get("Last_IO_Error") or f"at {before} of {position}"
 
     before = applied()
     while server.value("SELECT MASTER_GTID_WAIT(%s, 1)", position) != 0:
         wait_for(
-            "replication makes progress", advanced, timeout_s=timeout_s or book.params.wait_timeout, where=target.node,
-            next="check that every node can log in to the source, and repeat the command", code=Code.REPLICATION_STOPPED,
-        )  # fmt: skip
+            "replication makes progress",
+            advanced,
+            timeout_s=timeout_s or book.params.wait_timeout,
+            where=target.node,
+            next="check that every node can log in to the source, and repeat the command",
+            code=Code.REPLICATION_STOPPED,
+        )
         before = applied()
 
 
@@ -141,9 +155,23 @@ def wait_for_replica(target: Target) -> None:
         return (state := replica_state(target.server)) == "running", state
 
     wait_for(
-        "the cluster replicates from the source", is_running, timeout_s=target.book.params.wait_timeout, where=target.node,
-        next=f"swarmbook logs PARAMS {target.node}", code=Code.REPLICATION_STOPPED,
-    )  # fmt: skip
+        "the cluster replicates from the source",
+        is_running,
+        timeout_s=target.book.params.wait_timeout,
+        where=target.node,
+        next=f"swarmbook logs PARAMS {target.node}",
+        code=Code.REPLICATION_STOPPED,
+    )
+
+
+def wait_for_stopped_replica(target: Target) -> None:
+    """Wait until the agent has stopped the replica of an earlier copy."""
+
+    def is_stopped() -> tuple[bool, str]:
+        state = target.server.first_row("SHOW SLAVE STATUS").get("Slave_SQL_Running", "No")
+        return state == "No", f"Slave_SQL_Running: {state}"
+
+    wait_for("the replica has stopped", is_stopped, timeout_s=target.book.params.wait_timeout, where=target.node)
 
 
 @contextlib.contextmanager
@@ -176,7 +204,7 @@ def compare_live(source: Source, target: Target) -> int:
             server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
             server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
         expected = checksums(tables)
-    require_equal(expected, target, RESTART_HINT)
+    require_no_differences(row_differences(expected, target), RESTART_HINT)
     server.rows("COMMIT")
     wait_for_replica(target)
     return len(expected)

@@ -103,21 +103,32 @@ class Source:
 @contextlib.contextmanager
 def connect(book: Book, address: Address) -> Iterator[Source]:
     """Log in to one server. Without ``migrate_ca``, TLS is used if the server offers it, but is not verified."""
-    ca, timeout_s = ca_of(book), book.params.backup_timeout
+    ca = ca_of(book)
+    timeout_s = book.params.backup_timeout
     connection = pymysql.connect(
-        host=address.host, port=address.port, user=address.user, password=password_of(book).encode(), autocommit=True,
-        ssl=ssl.create_default_context(cadata=ca) if ca else None, defer_connect=True,
-        connect_timeout=_CONNECT_TIMEOUT_S, read_timeout=book.params.wait_timeout, write_timeout=timeout_s,
-    )  # fmt: skip
+        host=address.host,
+        port=address.port,
+        user=address.user,
+        password=password_of(book).encode(),
+        autocommit=True,
+        ssl=ssl.create_default_context(cadata=ca) if ca else None,
+        defer_connect=True,
+        connect_timeout=_CONNECT_TIMEOUT_S,
+        read_timeout=book.params.wait_timeout,
+        write_timeout=timeout_s,
+    )
     server = Server(connection, f"the source {address}")
     try:
         with server.errors():
             connection.connect()
     except SqlFailed as error:
         raise WorldError(
-            f"cannot log in to the source as {address.user}", where=str(address), seen=error.seen,
-            next="check migrate_from, migrate_password and migrate_ca, and repeat the command", code=Code.SOURCE_UNAVAILABLE,
-        ) from None  # fmt: skip
+            f"cannot log in to the source as {address.user}",
+            where=str(address),
+            seen=error.seen,
+            next="check migrate_from, migrate_password and migrate_ca, and repeat the command",
+            code=Code.SOURCE_UNAVAILABLE,
+        ) from None
     connection._read_timeout = timeout_s  # type: ignore[attr-defined]  # a checksum sends nothing until it has finished
     with contextlib.closing(connection):
         server.rows(
@@ -128,10 +139,12 @@ def connect(book: Book, address: Address) -> Iterator[Source]:
         server.rows(f"SET SESSION {'max_statement_time' if source.is_mariadb else 'max_execution_time'} = 0")
         if not visible or not set(book.params.migrate_databases) <= set(visible):
             raise UsageError(
-                "a database does not exist on the source, or the login cannot read it", where=str(address),
-                seen=f"readable databases: {', '.join(visible) or 'none'}", next="correct migrate_databases, or grant SELECT",
+                "a database does not exist on the source, or the login cannot read it",
+                where=str(address),
+                seen=f"readable databases: {', '.join(visible) or 'none'}",
+                next="correct migrate_databases, or grant SELECT",
                 code=Code.MIGRATION_REFUSED,
-            )  # fmt: skip
+            )
         yield replace(source, databases=sorted(book.params.migrate_databases or visible))
 
 
@@ -155,8 +168,10 @@ def snapshot(source: Source, *, live: bool) -> Iterator[tuple[str, Iterator[tupl
 
     Only InnoDB has snapshots. On a live source, the other tables come first, and are locked until they have been read.
     """
-    locked, others = (source.tables(f"TABLE_TYPE = 'BASE TABLE' AND ENGINE {test} 'InnoDB'") for test in ("<>", "="))
-    server, locker, position = source.server, source.server, ""
+    locked = source.tables("TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'InnoDB'")
+    others = source.tables("TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND ENGINE = 'InnoDB'")
+    server = locker = source.server
+    position = ""
     with contextlib.ExitStack() as locks:
         if live and locked:
             locker = locks.enter_context(connect(source.book, source.address)).server

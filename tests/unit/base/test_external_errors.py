@@ -215,9 +215,11 @@ ADAPTERS = {
 WITHIN = {
     "swarmbook.state.ca_files": "reads a CA file, and reports an invalid one",
     "swarmbook.components.sql.server": "Server.errors converts the driver's exceptions",
+    "swarmbook.components.sql.schema": "only escapes strings",
+    "swarmbook.phases.migrate.objects": "only escapes strings",
     "swarmbook.phases.migrate.source": "uses Server.errors",
     "swarmbook.phases.migrate.copy": "uses Server.errors",
-    "swarmbook.phases.migrate.dump": "decompresses a dump, and reports a damaged file",
+    "swarmbook.phases.migrate.dump_file": "decompresses a dump, and reports a damaged file",
     "swarmbook.components.consul.container": "the transport of consul.api, which converts its exceptions",
     "swarmbook.net.http": "called by the adapters",
     "swarmbook.net.tls": "called by the adapters",

@@ -1,11 +1,16 @@
 """Which schema changes lose data, and which may run on a copy."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from swarmbook.components.sql.schema import Column
-from swarmbook.phases.alter.safety import TableLayout, is_narrowing, losses, obstacle_to_copy
+from swarmbook.components.sql.table_change import TableLayout
+from swarmbook.phases.alter.analysis import Analysis
+from swarmbook.phases.alter.methods import COPY, DIRECT, choose_methods
+from swarmbook.phases.alter.safety import is_narrowing, losses, obstacle_to_copy
+from swarmbook.phases.alter.trial import Trial
 
 NAME = Column("varchar(9)", collation="utf8mb4_bin")
 TABLE = TableLayout({"id": Column("int(11)"), "name": NAME}, {"PRIMARY": (("id", None),), "name": (("name", None),)})
@@ -32,6 +37,7 @@ def test_only_a_change_to_a_smaller_type_counts_as_narrowing(small, large):
     [
         (Column("int(11)"), Column("bigint(20) unsigned")),
         (Column("decimal(8,2)"), Column("decimal(8,3)")),
+        (Column("int(11)", expression="1"), Column("tinyint(4)")),
         (NAME, replace(NAME, nullable=False)),
         (NAME, replace(NAME, collation="latin1_bin")),
         (NAME, replace(NAME, expression="1")),
@@ -52,9 +58,18 @@ def test_other_lossy_column_changes_are_detected(old, new):
         ("CHANGE `Name` title VARCHAR(9)", with_columns(name=None, title=NAME), False, False),
         ("MODIFY name ...", with_columns(name=replace(NAME, collation="utf8mb4_general_ci")), False, False),
         ("ADD UNIQUE (name(2))", replace(TABLE, unique_keys={**TABLE.unique_keys, "u": (("name", 2),)}), False, False),
-        ("ADD n INT NOT NULL", with_columns(n=Column("int(11)", False, False)), False, False),
+        ("ADD n INT NOT NULL", with_columns(n=Column("int(11)", nullable=False, default=None)), False, False),
+        ("COMMENT 'drop name, change id n'", TABLE, False, True),
+        ("ENGINE BLACKHOLE", replace(TABLE, engine="BLACKHOLE"), True, False),
         ("ADD CHECK (id > 0)", TABLE, False, False),
     ],
 )
 def test_a_table_is_altered_through_a_copy_only_if_the_copy_keeps_every_row_and_value(clauses, after, loses, copied):
     assert (bool(losses(TABLE, after, clauses)), not obstacle_to_copy(TABLE, after, clauses)) == (loses, copied)
+
+
+@pytest.mark.parametrize(("size_in_backup", "method"), [(100_000_000, DIRECT), (65_536, COPY)])
+def test_a_trial_is_scaled_by_the_growth_of_its_table(size_in_backup, method):
+    analysis = Analysis(SimpleNamespace(id="a", number=1), size=100_000_000, obstacle="")
+    trial = Trial(at=0, setting="", seconds={"a": 0.05}, sizes={"a": size_in_backup})
+    assert choose_methods([analysis], trial, max_pause_s=1)[0].method == method

@@ -2,7 +2,10 @@
 
 import bz2
 import gzip
+import io
 import lzma
+import subprocess
+import zipfile
 
 import pytest
 import zstandard
@@ -11,7 +14,11 @@ from hypothesis import strategies as st
 from pymysql.converters import escape_string
 
 from swarmbook.base.codes import Code
-from swarmbook.components.sql.statements import Statement, rewrite_for_galera, split
+from swarmbook.base.errors import UsageError
+from swarmbook.components.sql.rewrite import rewrite_for_galera
+from swarmbook.components.sql.schema import SchemaObject
+from swarmbook.components.sql.splitting import split, up_section
+from swarmbook.components.sql.statements import Statement
 from swarmbook.phases.migrate.dump import DumpContents, read_dump, scan_dump
 from swarmbook.testing.errors import raises
 
@@ -36,17 +43,33 @@ DELIMITER ;;
 DELIMITER ;
 -- Dump completed
 """
-FORMATS = [bytes, gzip.compress, bz2.compress, lzma.compress, zstandard.compress]
+
+
+def zipped(data):
+    with zipfile.ZipFile(buffer := io.BytesIO(), "w") as archive:
+        archive.writestr("shop.sql", data)
+    return buffer.getvalue()
+
+
+def with_skippable_frame(data):
+    return b"\x50\x2a\x4d\x18\0\0\0\0" + zstandard.compress(data)
+
+
+def new_definer(database, old):
+    return f"new {old}"
+
+
+FORMATS = [bytes, gzip.compress, bz2.compress, lzma.compress, zstandard.compress, with_skippable_frame, zipped]
 
 
 @pytest.mark.parametrize("encode", [*FORMATS, lambda data: b"\xef\xbb\xbf" + data.replace(b"\n", b"\r\n")])
 def test_only_the_statements_for_user_tables_are_run(tmp_path, encode):
     (file := tmp_path / "dump").write_bytes(encode(DUMP))
     contents = DumpContents()
-    run = [(database, each.code.split()[0]) for database, each in read_dump(file, "app", contents)]
-    assert run == [("shop", "CREATE"), ("shop", "INSERT"), ("shop", "CREATE")]
-    assert contents.changed == contents.replaced == {("shop", "t")}
-    assert (contents.collations, contents.databases_with_definers) == ({"utf8mb4_bin"}, {"shop"})
+    run = [(entry.database, entry.statement.code.split()[0]) for entry in read_dump(file, "app", contents)]
+    assert run == [("", "SET"), ("shop", "CREATE"), ("shop", "INSERT"), ("shop", "CREATE")]
+    assert contents.changed == {SchemaObject("shop", "t")}
+    assert contents.created == {SchemaObject("shop", "t"), SchemaObject("shop", "x", "TRIGGER")}
 
 
 @pytest.mark.parametrize("encode", FORMATS)
@@ -58,7 +81,18 @@ def test_a_dump_truncated_at_any_point_is_refused(tmp_path, encode):
             scan_dump(file, "app")
 
 
-@pytest.mark.parametrize("extra", [b"\\! touch x;", b"system touch x;", b"UPDATE t SET a = 1;", b"SHUTDOWN;"])
+@pytest.mark.parametrize(
+    "extra",
+    [
+        b"\\! touch x;",
+        b"system touch x;",
+        b"ROLLBACK;",
+        b"-- Rollback\nDROP TABLE t;",
+        b"SHOW TABLES\\G\nDO 1;",
+        b"DROP SCHEMA shop;",
+        b"SHUTDOWN;",
+    ],
+)
 def test_a_statement_that_dump_programs_never_write_is_refused(tmp_path, extra):
     (file := tmp_path / "dump").write_bytes(DUMP + extra)
     with raises(Code.DUMP_INVALID):
@@ -76,7 +110,7 @@ def test_string_literals_are_split_correctly_at_any_chunk_size(rows, size):
     ]
     script = b"".join(each + b";\n" for each in expected)
     found = split(script[start : start + size] for start in range(0, len(script), size))
-    assert [rewrite_for_galera(each, str).data for each in found] == [*expected, b""]
+    assert [rewrite_for_galera(each, "app", new_definer).data for each in found] == [*expected, b""]
 
 
 @pytest.mark.parametrize(
@@ -86,10 +120,71 @@ def test_string_literals_are_split_correctly_at_any_chunk_size(rows, size):
             "CREATE TABLE t (a INT COMMENT 'it\\'s') ENGINE=Aria",
             "CREATE TABLE t (a INT COMMENT 'it\\'s') ENGINE=InnoDB",
         ),
+        ("ALTER TABLE t ENGINE 'MyISAM' ROW_FORMAT = Fixed", "ALTER TABLE t ENGINE=InnoDB MIN_ROWS=0"),
+        ("CREATE TABLE t (CHECK (engine = 'CSV'))", "CREATE TABLE t (CHECK (engine = 'CSV'))"),
+        ("CREATE TABLE t (a INT /*!80023 INVISIBLE */)", "CREATE TABLE t (a INT INVISIBLE)"),
         ("CREATE SEQUENCE s cache 1000", "CREATE SEQUENCE s NOCACHE"),
         ("CREATE DEFINER='old'@'h' EVENT e DO DO 1", "CREATE DEFINER=`new old`@`%` EVENT e DO DO 1"),
         ("CREATE SQL SECURITY DEFINER VIEW v", "CREATE DEFINER=`new `@`%` SQL SECURITY DEFINER VIEW v"),
     ],
 )
 def test_statements_are_adapted_to_galera(old, new):
-    assert rewrite_for_galera(Statement(old.encode()), "new {}".format).text == new
+    assert rewrite_for_galera(Statement(old.encode()), "app", new_definer).text == new
+
+
+@pytest.mark.parametrize(
+    ("setting", "literal"),
+    [(b"sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES'", b"'\\'"), (b"character_set_client = sjis", "'表'".encode("sjis"))],
+)
+def test_the_session_decides_where_a_string_ends(setting, literal):
+    variable = setting.split()[0]
+    script = [
+        b"SET @old = @@%s, %s" % (variable, setting),
+        b"DO " + literal,
+        b"SET %s = @old" % variable,
+        b"DO '\x95\\';'",
+    ]
+    assert [statement.data for statement in split([b";".join(script) + b";"])] == [*script, b""]
+
+
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        ("-- migrate:up transaction:false\nA;\n-- migrate:down\nB;", "A"),
+        ("-- +goose Up\r\nA;\r\n-- +goose Down\r\nB; C;", "A"),
+        ("-- +migrate Down\nA;\n-- +migrate Up\nB;", "B"),
+        ("A;\n-- //@UNDO\nB;", "A"),
+        ("# --- !Ups\nA;\n# --- !Downs\nB;", "A"),
+        ("-- Up\nA;\n-- Down\nB;", "A"),
+        ("-- Up: add an index\nA;\n-- === Down (rollback) ===\nB;", "A"),
+        ("A;\n-- down payments\nB;\n-- ROLLBACK;\nC;", "ABC"),
+        ("'\n-- migrate:down\n'; B;", "'\n-- migrate:down\n'B"),
+    ],
+)
+def test_only_the_up_section_is_run(script, expected):
+    assert "".join(statement.text for statement in up_section(split([script.encode()]))) == expected
+
+
+def test_a_folder_with_rows_outside_its_sql_files_gets_no_command_to_join_them(tmp_path):
+    (tmp_path / "t.sql").write_text("CREATE TABLE t (n INT);")
+    (tmp_path / "t.txt").write_text("1\n")
+    with raises(Code.DUMP_INVALID, "t.txt"):
+        scan_dump(tmp_path, "app")
+
+
+def test_use_needs_no_semicolon_and_the_trailer_of_percona_server_is_skipped(tmp_path):
+    trailer = ("PREPARE s FROM @disable_bulk_load", "EXECUTE s", "DEALLOCATE PREPARE s")
+    script = "USE shop\nCREATE TABLE t (n INT);" + "".join(f"/*!50112 {sql} */;" for sql in trailer)
+    (file := tmp_path / "dump").write_text(script)
+    assert [entry.database for entry in scan_dump(file, "app").outline] == ["shop"]
+
+
+def test_the_command_for_a_folder_joins_one_database_in_a_loadable_order(tmp_path):
+    (folder := tmp_path / "my dump").mkdir()
+    names = ["a-schema-create", "a.t-schema", "a.u-schema", "a.t.2", "a.t.10", "a.t-schema-triggers"]
+    for name in (*names, "b-schema-create", "b.t"):
+        (folder / f"{name}.sql.gz").write_bytes(gzip.compress(name.encode()))
+    with pytest.raises(UsageError) as refusal:
+        scan_dump(folder, "app")
+    subprocess.run(refusal.value.next.partition("; then: ")[0], shell=True, check=True)
+    assert (tmp_path / "my dump.joined.sql").read_text().split() == names

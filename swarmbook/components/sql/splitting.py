@@ -1,0 +1,195 @@
+"""Split an SQL script into statements, as the mariadb client does. This module does no I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from functools import cache
+
+from swarmbook.components.sql.statements import COMMENT, QUOTED, Statement, assignments, variable_name
+
+#: At the start of a statement, the client takes two hyphens as a comment even if no space follows.
+_LEADING_COMMENTS = re.compile(rf"(?:\s+|\xef\xbb\xbf|--[^\n]*\n|{COMMENT})*".encode(), re.S)
+_DELIMITER = re.compile(rb"DELIMITER[ \t]+(\S+)[^\n]*\n", re.I)
+_INSERT_END = re.compile(rb";\r?\n")
+_SHIFT_JIS = r"[\x81-\x9f\xe0-\xfc][\x40-\x7e\x80-\xfc]"
+#: The two-byte characters of the character sets in which a second byte can look like a backslash or a backtick.
+_DOUBLE_BYTES = {
+    "sjis": _SHIFT_JIS,
+    "cp932": _SHIFT_JIS,
+    "gbk": r"[\x81-\xfe][\x40-\x7e\x80-\xfe]",
+    "big5": r"[\xa1-\xf9][\x40-\x7e\xa1-\xfe]",
+}
+#: The client runs USE at the end of its line, even without a delimiter.
+_USE_LINE = re.compile(rb"USE[ \t]+(`[^`\n]+`|[\w-]+)(?=[ \t]*\r?\n)", re.I)
+#: The comments that open the sections of a migration file for dbmate, goose, sql-migrate, Play and MyBatis.
+_TOOL_HEADING = re.compile(rb"\W*(?:migrate:|\+goose\s+|\+migrate\s+|!|//\s*@)(up|down|undo)s?\b", re.I)
+_PLAIN_HEADING = re.compile(
+    rb"\W*(?:migrat\w+\W+)?(up|down|undo|rollback)\b(?:\W+(?:migration|script|section))?(?:\s*[:(].*|[^\w;]*)", re.I
+)
+
+
+class UnclearSection(ValueError):
+    """A comment may or may not open the section that undoes a migration."""
+
+
+class UnterminatedStatement(ValueError):
+    """The script ends in the middle of a statement."""
+
+
+class _Session:
+    """The variables of a script that decide where its strings end."""
+
+    def __init__(self) -> None:
+        self._values: dict[str, str] = {}
+
+    def follow(self, statement: Statement) -> None:
+        if not statement.match(r"SET\b(?! STATEMENT)"):
+            return
+        for variable, text in assignments(statement):
+            value = text.partition("=")[2].strip().lower()
+            if charset := re.match(r"(?:names|charset|character\s+set)\W+(\w+)", text.lower()):
+                self._values["character_set_client"] = charset[1]
+            elif value.startswith("@"):
+                self._values[variable] = self._values.get(variable_name(value), "")
+            else:
+                self._values[variable] = value.strip("'\"")
+
+    @property
+    def charset(self) -> str:
+        return self._values.get("character_set_client", "")
+
+    def quoted(self, charset: str = "") -> str:
+        escapes = "no_backslash_escapes" not in self._values.get("sql_mode", "")
+        return _quoted_pattern(_DOUBLE_BYTES.get(charset, ""), escapes)
+
+
+@cache
+def _quoted_pattern(double_byte: str, escapes: bool) -> str:
+    if escapes and not double_byte:
+        return QUOTED
+    patterns = []
+    for mark in "'\"`":
+        character = rf"\\.|[^{mark}\\]" if escapes and mark != "`" else f"[^{mark}]"
+        if double_byte:
+            character = f"{double_byte}|(?!{double_byte})(?:{character})"
+        patterns.append(f"{mark}(?:{character})*{mark}")
+    return "|".join(patterns)
+
+
+def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
+    """Split a script. The last item is an empty statement with any trailing comments.
+
+    Example:
+        >>> script = b"DO ';'; -- one\\nDELIMITER //\\nDO 1; CREATE PROCEDURE p() BEGIN DO 2; END//"
+        >>> [statement.data for statement in split([script])]
+        [b"DO ';'", b'DO 1', b'CREATE PROCEDURE p() BEGIN DO 2; END', b'']
+
+    Raises:
+        UnterminatedStatement: The last statement has no delimiter.
+    """
+    buffer = comments = b""
+    position = 0
+    delimiter = b";"
+    session = _Session()
+    for lines in _whole_lines(chunks):
+        buffer = buffer[position:] + lines
+        position = 0
+        while leading := _LEADING_COMMENTS.match(buffer, position):
+            comments += leading[0]
+            position = leading.end()
+            if command := _DELIMITER.match(buffer, position):
+                delimiter = command[1]
+                position = command.end()
+                continue
+            span = _find_terminator(buffer, position, delimiter, session.quoted(session.charset))
+            if span is None:
+                break
+            if span[0] > position:
+                statement = Statement(buffer[position : span[0]], comments, session.quoted())
+                session.follow(statement)
+                yield statement
+                comments = b""
+            position = span[1]
+    if position < len(buffer):
+        raise UnterminatedStatement
+    yield Statement(b"", comments)
+
+
+def up_section(statements: Iterable[Statement]) -> Iterator[Statement]:
+    """Leave out the section of a migration file that undoes the migration.
+
+    Raises:
+        UnclearSection: Statements follow a heading such as "Rollback", or "Down" without "Up".
+    """
+    section = b""
+    for statement in statements:
+        is_unclear = False
+        for line in statement.comments.lower().splitlines():
+            if heading := _TOOL_HEADING.match(line):
+                section = heading[1]
+            elif heading := _PLAIN_HEADING.fullmatch(line):
+                if heading[1] == b"up" or (heading[1] == b"down" and section):
+                    section = heading[1]
+                elif b";" not in line:
+                    is_unclear = True
+        if section not in (b"", b"up"):
+            continue
+        if is_unclear and statement.code:
+            raise UnclearSection("a comment seems to open a down section; remove it, or write it as -- migrate:down")
+        yield statement
+
+
+def _whole_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    rest = b""
+    for chunk in chunks:
+        end = chunk.rfind(b"\n") + 1
+        if end:
+            yield rest + chunk[:end]
+        rest = chunk[end:] if end else rest + chunk
+    yield rest + b"\n"
+
+
+def _find_terminator(buffer: bytes, start: int, delimiter: bytes, quoted: str) -> tuple[int, int] | None:
+    """Return the start and end of the next statement's terminator, or None if the statement is incomplete."""
+    if use := _USE_LINE.match(buffer, start):
+        return use.end(), use.end()
+    end = _find(buffer, start, delimiter, quoted)
+    if end < 0:
+        return None
+    # Whatever the delimiter is, the server also ends a statement at a semicolon, except in a stored program.
+    if delimiter != b";":
+        stored = Statement(buffer[start:end]).stored_object
+        if not stored or stored["kind"].upper() == "VIEW":
+            semicolon = _find(buffer[start:end], 0, b";", quoted)
+            if semicolon >= 0:
+                return start + semicolon, start + semicolon + 1
+    return end, end + len(delimiter)
+
+
+def _find(buffer: bytes, start: int, delimiter: bytes, quoted: str) -> int:
+    """Return the position of the next delimiter outside quotes and comments, or -1."""
+    # Nearly all of a dump is INSERT statements. Counting their quotes is much faster than tokenizing them.
+    if delimiter == b";" and quoted == QUOTED and buffer.startswith(b"INSERT INTO `", start):
+        if (semicolon := buffer.find(b";", start)) < 0:
+            return -1
+        end = _INSERT_END.search(buffer, semicolon)
+        if end and _is_one_insert(buffer[start : end.start()]):
+            return end.start()
+    skipped = f"{quoted}|{COMMENT}".encode()
+    tokens = re.compile(rb"(%s)|%s|(['\"`]|/\*(?!M?!))" % (re.escape(delimiter), skipped), re.S)
+    for token in tokens.finditer(buffer, start):
+        if token.lastindex:
+            return token.start() if token[1] else -1
+    return -1
+
+
+def _is_one_insert(text: bytes) -> bool:
+    if b"\\" in text:
+        text = re.sub(rb"\\.", b"", text)
+    if text.count(b"'") % 2 or b'"' in text or not text.endswith(b")"):
+        return False
+    if b";" not in text:
+        return True
+    outside_strings = b"".join(text.split(b"'")[::2])
+    return not re.search(rb";|--|\#|/\*", outside_strings)

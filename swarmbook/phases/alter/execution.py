@@ -1,0 +1,140 @@
+"""Run one statement by its method, and record its progress in the journal."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from typing import Any
+
+from swarmbook.base.activity import doing
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import SwarmbookError, WorldError
+from swarmbook.components.sql.definitions import foreign_keys, table_difference
+from swarmbook.components.sql.dependencies import child_tables_by_parent, triggers_of
+from swarmbook.components.sql.schema import SchemaObject, definition_of, has_rows
+from swarmbook.components.sql.target import Target
+from swarmbook.phases.alter.analysis import Analysis
+from swarmbook.phases.alter.comparison import has_same_row_order, row_differences
+from swarmbook.phases.alter.copy import TableCopy
+from swarmbook.phases.alter.index import IndexBuild, build_indexes
+from swarmbook.phases.alter.methods import COPY, ONLINE_INDEX, VOLATILE_ADVICE
+from swarmbook.phases.alter.progress import identity_fields
+from swarmbook.phases.alter.script import current_fingerprint
+from swarmbook.phases.alter.toolkit import fill_copy
+
+
+def _stopped_error(table: SchemaObject, reason: str, code: Code) -> WorldError:
+    return WorldError(
+        "the table was not changed",
+        where=str(table),
+        seen=f"{table} was left unchanged: {reason}",
+        next="repeat the command",
+        code=code,
+    )
+
+
+def finish_copy(target: Target, id: str) -> None:
+    """Record whether a copy was swapped in, and then remove its leftovers, which are the evidence for that."""
+    target.server.reset_session()
+    entry = target.journal()[id]
+    copy = TableCopy.from_entry(entry)
+    if entry.pop("swapping", False):
+        entry["done"] = copy.is_swapped(target.server)
+        target.write_journal_entry(id, **entry)
+    copy.clean_up(target.server)
+    target.write_journal_entry(id, **entry | {"copying": None})
+
+
+def _require_equal_copy(target: Target, copy: TableCopy, original: str) -> None:
+    server = target.server
+    started = time.monotonic()
+    with doing(target.node, f"comparing {copy.table} with its copy"):
+        differences = row_differences(server, copy.table, copy.new)
+    if part := table_difference(original, definition_of(server, copy.table).sql):
+        differences.append(f"another session has changed {part}")
+    triggers = [trigger.name.startswith("pt_osc_") for trigger in triggers_of(server, copy.table)]
+    if triggers != [True, True, True] or copy.table in child_tables_by_parent(server):
+        differences.append("another session has changed its triggers, or added a foreign key that refers to it")
+    record = f"mariadb   # compare {copy.table} with its copy, row by row"
+    target.book.transcript.record(target.node, record, int(bool(differences)), time.monotonic() - started)
+    if differences:
+        raise _stopped_error(copy.table, "; ".join(differences), Code.COPY_DIFFERS)
+
+
+def _run_on_copy(target: Target, analysis: Analysis, table: SchemaObject, entry: dict[str, Any]) -> None:
+    item = analysis.item
+    server = target.server
+    item.start_session(server.run)
+    time_zone = server.value("SELECT @@time_zone")
+    server.reset_session()
+    original = definition_of(server, table).sql
+    copy = TableCopy(table, tuple(foreign_keys(original)))
+    # An earlier statement may have created such a table, which the cleanup would drop.
+    if leftovers := copy.leftovers(server):
+        raise _stopped_error(table, f"its copy needs the name {leftovers[0]}", Code.ALTER_REFUSED)
+    target.write_journal_entry(item.id, **entry, **copy.entry)
+    try:
+        copy.create(server, item)
+        if part := table_difference(analysis.expected_table, copy.new_definition(server)):
+            raise _stopped_error(table, f"its copy differs from the expected definition in {part}", Code.COPY_DIFFERS)
+        fill_copy(target, copy, time_zone)
+        _require_equal_copy(target, copy, original)
+        target.write_journal_entry(item.id, **entry, **copy.entry, swapping=True)
+        copy.swap(server)
+    except BaseException:
+        # Ignore a failed cleanup, for example if the writer has died. The next run removes the leftovers.
+        with contextlib.suppress(SwarmbookError):
+            server.rows("ROLLBACK")
+            finish_copy(target, item.id)
+        raise
+    finish_copy(target, item.id)
+
+
+def _require_same_result_on_members(target: Target, analysis: Analysis, table: SchemaObject) -> None:
+    if analysis.volatile_columns and has_rows(target.server, table):
+        reason = f"each member would give {analysis.volatile_columns[0]} different values; {VOLATILE_ADVICE}"
+        raise _stopped_error(table, reason, Code.ALTER_REFUSED)
+    if analysis.depends_on_row_order and not has_same_row_order(target, table):
+        reason = (
+            "the result depends on the order of its rows, which differs between the members; "
+            "stop its writes, and first sort it by all columns with ALTER TABLE ... ORDER BY"
+        )
+        raise _stopped_error(table, reason, Code.ALTER_REFUSED)
+
+
+def _run_directly(target: Target, analysis: Analysis, entry: dict[str, Any]) -> None:
+    item = analysis.item
+    if item.change:
+        _require_same_result_on_members(target, analysis, item.change.table)
+    target.write_journal_entry(item.id, **entry)
+    started = time.monotonic()
+    target.server.rows("BEGIN")  # Use one transaction, so that a row change and its journal entry commit together.
+    with doing(target.node, f"statement {item.number}"):
+        item.run(target.server, analysis.options)
+    target.book.transcript.record(target.node, f"mariadb   # statement {item.number}", 0, time.monotonic() - started)
+
+
+def run_statement(target: Target, analysis: Analysis, method: str) -> None:
+    """Run a statement. After an interruption, its entry in the journal tells the next run what is left."""
+    item = analysis.item
+    started = time.monotonic()
+    entry: dict[str, Any] = {
+        "method": method,
+        "before": analysis.before,
+        "after": analysis.after,
+        **identity_fields(target.book, item),
+        "done": False,
+    }
+    if item.change and method == COPY:
+        _run_on_copy(target, analysis, item.change.table, entry)
+    elif item.change and method == ONLINE_INDEX:
+        build = IndexBuild(item.change.table, analysis.indexes)
+        target.write_journal_entry(item.id, **entry, **build.entry)
+        build_indexes(target, build)
+    else:
+        _run_directly(target, analysis, entry)
+    entry["method"] = f"{method}, {time.monotonic() - started:.1f} s"
+    entry["after"] = current_fingerprint(target.server, [item])
+    entry["done"] = True
+    target.write_journal_entry(item.id, **entry)
+    target.server.rows("COMMIT")

@@ -1,0 +1,112 @@
+"""An import gives the dumped database, deletes only what its plan lists, and can be repeated safely."""
+
+import json
+
+import pytest
+
+from . import sources
+from .test_migrate import address, app, empty, everywhere, lab, root  # noqa: F401
+
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("empty")]
+
+
+@pytest.fixture
+def cluster(lab):  # noqa: F811
+    return lab
+
+
+def load(cluster, contents, *options):
+    (cluster.home / "dump.sql").write_bytes(contents if isinstance(contents, bytes) else contents.encode())
+    return cluster.book("migrate", "--dump", "dump.sql", *options)
+
+
+def test_a_script_gets_the_ids_collation_and_cascades_of_a_standalone_server(cluster):
+    script = """/*!50717 SELECT 0 INTO @probe */; DROP SCHEMA IF EXISTS app; CREATE SCHEMA app COLLATE utf8mb4_unicode_ci;
+        USE app; SET autocommit = 0, time_zone = '+09:00', @role = 'global'; SELECT 'loading';
+        CREATE TABLE shelf (id INT AUTO_INCREMENT PRIMARY KEY, name CHAR(9), at TIMESTAMP DEFAULT '2026-01-01 09:00') ENGINE 'MyISAM';
+        CREATE TABLE box (shelf INT PRIMARY KEY, FOREIGN KEY (shelf) REFERENCES shelf (id) ON DELETE CASCADE);
+        INSERT INTO shelf (name) VALUES ('a'), ('b'); INSERT shelf SET name = @role;
+        INSERT INTO box VALUES (1), (LAST_INSERT_ID()); DELETE FROM shelf WHERE id = 1; UPDATE shelf SET name = UPPER(name);
+        DELIMITER $$
+        DROP FUNCTION IF EXISTS id_of;
+        CREATE FUNCTION id_of(wanted CHAR(9)) RETURNS INT BEGIN RETURN (SELECT id FROM shelf WHERE name = wanted); END$$"""
+    for options in ([], ["--again", "--yes"]):
+        load(cluster, script, *options).expect(0)
+        query = "SELECT id_of(name), name, HOUR(at), COLLATION(name) FROM box LEFT JOIN shelf ON id = shelf"
+        assert everywhere(cluster, query).split() == ["3", "GLOBAL", "0", "utf8mb4_unicode_ci"]
+        app(cluster, "DELETE FROM box")
+    load(cluster, script, "--yes").expect(0, "--again")
+    load(cluster, script, "--again").refused(2, "DESTROY")
+    assert app(cluster, "SELECT * FROM box") == []
+
+
+def test_the_plan_lists_everything_that_is_replaced_or_deleted(cluster):
+    for table in ("t", "joined", "hidden", "kept"):
+        app(cluster, f"CREATE TABLE {table} (id INT PRIMARY KEY) SELECT 1 id")
+    app(cluster, "CREATE TABLE child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES joined (id) ON DELETE CASCADE)")
+    app(cluster, "CREATE TRIGGER on_t AFTER INSERT ON t FOR EACH ROW DO 1")
+    app(cluster, "CREATE PROCEDURE p() DO 1")
+    collation = everywhere(cluster, "SELECT @@collation_database")
+    script = """CREATE OR REPLACE DATABASE app COLLATE latin1_bin; CREATE TABLE t (s CHAR(1) PRIMARY KEY); DROP PROCEDURE p;
+        DELETE j FROM kept JOIN joined j USING (id);
+        DELIMITER //
+        INSERT INTO t VALUES ('a'); DROP TABLE hidden//"""
+    (cluster.home / "dump.sql").write_text(script)
+    cluster.book("plan", "--for", "migrate", "--out", "plan.json", migrate_dump="dump.sql").expect(0)
+    steps = json.loads((cluster.home / "plan.json").read_text())["steps"]
+    overwrite = next(step["changes"][0] for step in steps if step["changes"])
+    assert overwrite["things"] == [f"app.{name}" for name in ("child", "hidden", "joined", "on_t", "p", "t")]
+    load(cluster, script, "--yes").expect(0)
+    query = "SELECT id, COLLATION(s), @@collation_database FROM kept, t"
+    assert everywhere(cluster, query).split() == ["1", "latin1_bin", collation]
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "CREATE TABLE t (id BIGINT PRIMARY KEY);",
+        "CREATE TABLE t (id INT PRIMARY KEY); CREATE TABLE u (s TEXT COLLATE unknown);",
+        "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (2); ALTER TABLE t ADD u UUID DEFAULT UUID();",
+    ],
+)
+def test_nothing_is_dropped_for_definitions_that_the_cluster_cannot_hold(cluster, script):
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY) SELECT 1 id")
+    app(cluster, "CREATE TABLE child (id INT PRIMARY KEY REFERENCES t (id))")
+    load(cluster, script, "--yes").refused(2)
+    assert everywhere(cluster, "SELECT * FROM t") == "1"
+
+
+def test_a_repeated_import_of_rows_does_not_double_them(cluster):
+    app(cluster, "CREATE TABLE visits (page INT)")
+    app(cluster, "CREATE TABLE zones (id INT PRIMARY KEY) SELECT 1 id")
+    app(cluster, "CREATE TABLE audit (page INT)")
+    app(cluster, "CREATE TRIGGER noted AFTER INSERT ON visits FOR EACH ROW INSERT INTO audit VALUES (NEW.page)")
+    rows = "INSERT INTO visits VALUES (1), (2); INSERT INTO zones VALUES (1);"
+    load(cluster, rows, "--yes").refused(3, "1062")
+    app(cluster, "DELETE FROM zones")
+    load(cluster, rows, "--yes").refused(2, "--again")
+    load(cluster, rows, "--yes", "--again").expect(0)
+    assert everywhere(cluster, "SELECT COUNT(*) FROM visits JOIN audit USING (page), zones") == "2"
+
+
+def test_dumps_with_any_options_load_into_a_database_of_another_name(cluster, address, tmp_path):  # noqa: F811
+    with sources.mariadb("11.8", address, tmp_path) as source:
+        source.root(
+            r"""CREATE DATABASE shop CHARSET latin1; USE shop; CREATE SEQUENCE s NOCACHE;
+            CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, word CHAR(9) CHARSET utf8mb4, data BLOB, n INT DEFAULT NEXTVAL(s));
+            INSERT INTO t (word, data) VALUES ('表', x'955c2795'); UPDATE t SET id = 0;
+            CREATE TABLE history (n INT PRIMARY KEY) WITH SYSTEM VERSIONING; INSERT INTO history VALUES (1); UPDATE history SET n = 2;
+            CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 1; ALTER DATABASE shop CHARSET utf8mb4;
+            CREATE VIEW z AS SELECT * FROM t; CREATE VIEW a AS SELECT * FROM z;
+            SET sql_mode = NO_BACKSLASH_ESCAPES; CREATE FUNCTION slash() RETURNS INT RETURN ASCII('\')"""
+        )
+        for options in (
+            "--compact",
+            "--default-character-set=sjis",
+            "--compatible=ansi --skip-extended-insert --complete-insert",
+        ):
+            load(cluster, source.dump(*options.split(), "--dump-history", "shop"), "--yes").expect(0)
+            query = "SELECT id, word, HEX(data), slash(), (SELECT COUNT(*) FROM history FOR SYSTEM_TIME ALL) FROM a"
+            assert everywhere(cluster, query).split() == ["0", "表", "955C2795", "92", "2"]
+            assert app(cluster, "SELECT NEXTVAL(s)") == [(2,)]
+    assert root(cluster, "SHOW DATABASES LIKE 'shop'") == ""
