@@ -165,6 +165,9 @@ class _Selection:
             if not self.contents.origin.exported:
                 raise _Unsupported(f"runs in the system database {self.database}")
             return None
+        # With --compatible=ansi, mariadb-dump writes double quotes here, even if the routine's SQL mode rejects them.
+        if drop := statement.match(r'(DROP (?:FUNCTION|PROCEDURE) IF EXISTS) (".*")$'):
+            return statement.with_text(f"{drop[1]} {quote(*names_in(drop[2]))}")
         if statement.changes_rows or statement.match(_OTHER_ALLOWED_STATEMENTS):
             return statement
         raise _Unsupported(f"begins with {' '.join(statement.code.split()[:2])[:30]!r}, which an import does not run")
