@@ -66,6 +66,12 @@ def test_a_copy_keeps_values_defaults_and_the_names_of_foreign_keys(cluster):
     assert int(sql(cluster, f"INSERT INTO {table} () VALUES (); SELECT LAST_INSERT_ID()")) >= 900
 
 
+def test_a_copy_is_refused_if_a_foreign_key_could_not_get_its_name_back(cluster):
+    sql(cluster, f"{SMALL}; CREATE TABLE child (id INT PRIMARY KEY, parent INT REFERENCES t (id) ON DELETE CASCADE)")
+    cluster.book("alter", "ALTER TABLE child ADD g INT AS (parent IS NULL) STORED", *ONLINE).refused(2, "--max-pause")
+    assert "child_ibfk_1" in everywhere(cluster, "SHOW CREATE TABLE child")
+
+
 def test_a_copy_that_differs_is_not_swapped_in(cluster):
     sql(
         cluster,

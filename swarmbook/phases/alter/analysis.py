@@ -20,6 +20,7 @@ from swarmbook.components.sql.table_change import (
     table_layout,
 )
 from swarmbook.components.sql.target import Target
+from swarmbook.phases.alter.copy import obstacle_to_renaming_keys
 from swarmbook.phases.alter.index import ONLINE_OPTIONS
 from swarmbook.phases.alter.progress import PendingWork
 from swarmbook.phases.alter.safety import losses, obstacle_to_copy
@@ -137,12 +138,13 @@ def _analyze_table_change(scratch: Scratch, item: ScriptStatement, change: Table
     instant = options == _INSTANT_OPTIONS or bool(options and only_drops)
     builds_online = options == ONLINE_OPTIONS and not (lost or renames)
     numbers_rows = _has_auto_increment(new) and not _has_auto_increment(old)
+    obstacle = obstacle or obstacle_to_copy(old, new, change.clauses)
     return Analysis(
         item,
         reads_rows=not instant,
         options=options if instant else "",
         losses=tuple(lost),
-        obstacle=obstacle or obstacle_to_copy(old, new, change.clauses),
+        obstacle=obstacle or obstacle_to_renaming_keys(scratch.admin, table),
         indexes=_only_new_indexes(old, new) if builds_online else {},
         volatile_columns=volatile,
         depends_on_row_order="PRIMARY" not in old.unique_keys and (numbers_rows or change.ignore),

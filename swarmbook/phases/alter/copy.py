@@ -10,7 +10,7 @@ from typing import Any
 from swarmbook.components.sql.definitions import foreign_keys, plain_indexes
 from swarmbook.components.sql.dependencies import triggers_of
 from swarmbook.components.sql.schema import SchemaObject, definition_of, table_type
-from swarmbook.components.sql.server import Server
+from swarmbook.components.sql.server import Server, SqlFailed
 from swarmbook.components.sql.statements import quote
 from swarmbook.phases.alter.script import ScriptStatement
 
@@ -114,6 +114,23 @@ class TableCopy:
                 clauses += [f"DROP FOREIGN KEY {_temporary_name(name)}", f"ADD CONSTRAINT {quote(name)} {definition}"]
         if clauses:
             _alter_unchecked(server, self.table, [*clauses, "ALGORITHM=NOCOPY"])
+
+
+def obstacle_to_renaming_keys(scratch: Server, table: SchemaObject) -> str:
+    """Return why a table's foreign keys could not get their names back after the swap; empty if they can."""
+    definitions = foreign_keys(definition_of(scratch, table).sql).values()
+    if not definitions:
+        return ""
+    probe = SchemaObject(table.database, "swarmbook_probe")
+    scratch.rows(f"CREATE TABLE {probe.quoted} LIKE {table.quoted}")
+    try:
+        _alter_unchecked(scratch, probe, [*(f"ADD {definition}" for definition in definitions), "ALGORITHM=NOCOPY"])
+    except SqlFailed as error:
+        return f"its foreign keys could not keep their names: {error.seen}"
+    finally:
+        scratch.rows(f"DROP TABLE {probe.quoted}")
+        scratch.reset_session()
+    return ""
 
 
 def _alter_unchecked(server: Server, table: SchemaObject, clauses: list[str]) -> None:
