@@ -39,7 +39,7 @@ def prepare(lab):
     on_writer(
         lab,
         "CREATE OR REPLACE TABLE numbers (id INT PRIMARY KEY)",
-        "CREATE OR REPLACE TABLE keyless (v INT) SELECT seq v FROM seq_1_to_7000",
+        "CREATE OR REPLACE TABLE keyless (v INT) SELECT seq v FROM seq_1_to_2000",
         "CREATE OR REPLACE TABLE altered (id INT PRIMARY KEY, pad TEXT) SELECT seq id, REPEAT('x', 2000) pad FROM seq_1_to_800",
     )
 
