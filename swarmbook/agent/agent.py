@@ -192,10 +192,12 @@ class Agent:
             self._successors = find_successors(poll, stopping=self._memory.stopping)
         finally:
             self.publisher.handing_over = False
+        holders = read_lock_holders(self._server) if poll.donor else []
         self._memory = replace(
             self._memory,
             candidates=tuple(self._successors),
-            read_lock_holders=read_lock_holders(self._server) if poll.donor else (),
+            read_lock_holders=tuple(session.id for session in holders if session.is_client),
+            backup_holds_lock=any(not session.is_client for session in holders),
         )
 
     def _poll(self, *, causal: bool) -> Poll:

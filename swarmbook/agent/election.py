@@ -97,7 +97,8 @@ class ElectionState:
         unsynced_since: The time since which this member, as the writer, has not been Synced.
         candidates: The other members that have caught up. Refreshed only when a handover is possible.
         pending_switchover: A switchover target that has not caught up, and the time when that was first seen.
-        read_lock_holders: The sessions that hold the global read lock. Refreshed together with ``candidates``.
+        read_lock_holders: The clients that hold the global read lock. Refreshed together with ``candidates``.
+        backup_holds_lock: swarmbook's own backup or state transfer has paused the commits. Refreshed likewise.
         fence_blocked: A session has blocked a handover since this member was last Synced.
         locked_since: The time since which a session has held the global read lock.
         offered_term: The term after this member's last one as the writer. It claims first if that is not accepted.
@@ -112,6 +113,7 @@ class ElectionState:
     fence_blocked: bool = False
     locked_since: float | None = None
     offered_term: int = 0
+    backup_holds_lock: bool = False
 
 
 class Action(str, Enum):
@@ -189,12 +191,17 @@ def _decide_as_writer(observation: Observation, row: ElectionRow, memory: Electi
         # That time does not count towards a handover, which would disconnect the clients as soon as the lock ends.
         locked_since = now if memory.locked_since is None else memory.locked_since
         memory = replace(memory, locked_since=locked_since, unsynced_since=None)
-        overdue = memory.stopping or (first is not None and now - locked_since >= MAX_READ_LOCK_S)
+        # A single member is the only place to take a backup.
+        has_peers = len(observation.view) > 1
+        overdue = memory.stopping or (has_peers and now - locked_since >= MAX_READ_LOCK_S)
         why = f"session {memory.read_lock_holders[0]} holds the global read lock"
         return Decision(Action.END_READ_LOCK if overdue else Action.NOTHING, None, why, memory)
     memory = replace(memory, locked_since=None)
     if memory.stopping:
         return Decision(Action.HAND_OVER, first, "the writer is shutting down", memory)
+    if unsynced_since is not None and memory.backup_holds_lock:
+        # The lock would block the handover too, after the clients had been disconnected.
+        return Decision(Action.NOTHING, None, "a backup holds its lock", replace(memory, unsynced_since=None))
     if row.switchover_target in candidates:
         return Decision(Action.HAND_OVER, candidates[row.switchover_target], "a switchover was requested", memory)
     if row.switchover_target:

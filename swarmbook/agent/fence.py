@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from swarmbook.agent.client import LOCK_TIMEOUT_S, QUERY_TIMEOUT_S, Client, ServerError
 from swarmbook.agent.log import log
-from swarmbook.agent.sessions import LOCKS_QUERY, parse_sessions
+from swarmbook.agent.sessions import LOCKS_QUERY, Session, parse_sessions
 
 #: The sessions that fencing must kill, including those still logging in. Server threads and accounts that may write
 #: despite read_only are excluded.
@@ -25,11 +25,11 @@ _BLOCKED_SESSIONS = f"{_CLIENT_SESSIONS} AND STATE = 'Waiting for backup lock' A
 #: Seconds between attempts to kill the _BLOCKED_SESSIONS while the fence waits for its lock.
 KILL_INTERVAL_S = 0.1
 
-#: Selects the other accounts' sessions that hold a lock which conflicts with the fence, oldest statement first.
+#: Selects the other sessions that hold a lock which conflicts with the fence, oldest statement first.
 _LOCK_HOLDERS = (
     "SELECT DISTINCT 'holder', p.ID, p.USER, p.TIME FROM information_schema.METADATA_LOCK_INFO m "
     "JOIN information_schema.PROCESSLIST p ON p.ID = m.THREAD_ID "
-    "WHERE p.USER NOT IN ('mysql', 'system user') AND m.LOCK_MODE RLIKE '^{mode}' ORDER BY p.TIME DESC;"
+    "WHERE p.USER <> 'system user' AND p.ID <> CONNECTION_ID() AND m.LOCK_MODE RLIKE '^{mode}' ORDER BY p.TIME DESC;"
 )
 
 
@@ -37,10 +37,10 @@ class FenceBlocked(ServerError):
     """A session that the fence does not kill holds a conflicting lock. The server is still writable."""
 
 
-def read_lock_holders(server: Client) -> tuple[int, ...]:
+def read_lock_holders(server: Client) -> list[Session]:
     """Return the sessions that stop all commits on this server, with the global read lock or BACKUP STAGE."""
     rows = server.query(_LOCK_HOLDERS.format(mode="MDL_BACKUP_(FTWRL|WAIT_)"))
-    return tuple(int(each[1]) for each in rows if each[0] == "holder")
+    return [Session(id=int(row[1]), user=row[2]) for row in rows if row[0] == "holder"]
 
 
 def _describe_blocker(server: Client) -> str:

@@ -14,9 +14,10 @@ LOCKS_QUERY = (
 )
 _TABLE_LOCKS = frozenset({"MDL_SHARED_READ_ONLY", "MDL_SHARED_NO_WRITE", "MDL_SHARED_NO_READ_WRITE"})
 _SCHEMA_LOCKS = frozenset({"MDL_BACKUP_ALTER_COPY", "MDL_SHARED_UPGRADABLE", "MDL_EXCLUSIVE"})
+_WRITE_LOCKS = frozenset({"MDL_SHARED_WRITE", "MDL_SHARED_NO_READ_WRITE", "MDL_BACKUP_COMMIT"})
 _COMMITTING = re.compile(r"commit|query end|binlog|certification|flow control|isolation| DDL|free space", re.I)
 #: A statement that waits for its first lock has no state that shows whether it reads or writes.
-_READ = re.compile(r"[\s(]*(SELECT|SHOW|WITH|LOCK|FLUSH|BACKUP)\b", re.I)
+_READ = re.compile(r"([\s(]|/\*[^!][^*]*\*/)*(SELECT|SHOW|WITH|LOCK|FLUSH|BACKUP)\b", re.I)
 
 
 @dataclass(frozen=True)
@@ -81,6 +82,11 @@ class Session:
     def may_be_writing(self) -> bool:
         """Whether this client has been running a statement for a second or more that may be a write."""
         return self.is_client and self.seconds > 0 and bool(self.statement) and not _READ.match(self.statement)
+
+    @property
+    def is_writing(self) -> bool:
+        """Whether the server's state confirms that this client's slow statement is a write."""
+        return self.waits_to_commit or (self.may_be_writing and bool(self.locks & _WRITE_LOCKS))
 
     @property
     def waits_to_commit(self) -> bool:

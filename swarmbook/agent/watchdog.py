@@ -190,8 +190,15 @@ class Watchdog:
         lag_s = max(stalls.lag_s(me, self._recent_peers()), int(self._durations.get("queue", 0)))
         applier_waits = any(session.is_applier and session.waits_for_lock for session in sessions)
         # A global lock pauses the appliers inside Galera, where their state does not show it.
-        paused = lag_s > 0 and any(session.holds_global_lock for session in sessions)
+        # The lock also delays a membership change, so this member would not notice that the writer has left.
+        has_work = lag_s > 0 or self._writer_is_missing()
+        paused = has_work and any(session.holds_global_lock for session in sessions)
         return replace(me, lag_s=lag_s, blocked=idle and me.holds_locks and (applier_waits or paused))
+
+    def _writer_is_missing(self) -> bool:
+        writer = self._published().writer_name
+        serving = [peer.name for peer in self._recent_peers() if peer.size]
+        return bool(writer) and writer not in serving
 
     def _record_position(self, position: int) -> None:
         seconds = int(time.monotonic()) - int(self._last_round)
@@ -205,7 +212,7 @@ class Watchdog:
         # If another member has triggered flow control, this member is not to blame for the waiting clients.
         blocks_clients = waiting and status["flow_control_active"] != "true"
         # On a failed disk, a write can hang in any state, or fail at once.
-        has_writes = not answered or fault == stalls.FULL_DISK or any(session.may_be_writing for session in sessions)
+        has_writes = not answered or fault == stalls.FULL_DISK or any(session.is_writing for session in sessions)
         fails_writes = bool(fault) and writable and has_writes
         explained = any(session.waits_for_lock or session.changes_schema for session in sessions)
         changes_schema = any(session.changes_schema for session in sessions)

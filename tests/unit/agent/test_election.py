@@ -296,13 +296,19 @@ def test_a_returning_writer_does_not_take_its_role_back() -> None:
     [
         (MAX_READ_LOCK_S - 1, {}, Action.NOTHING),
         (MAX_READ_LOCK_S, {}, Action.END_READ_LOCK),
-        (MAX_READ_LOCK_S, {"candidates": ()}, Action.NOTHING),
+        (MAX_READ_LOCK_S, {"candidates": ()}, Action.END_READ_LOCK),
         (0, {"stopping": True}, Action.END_READ_LOCK),
+        (600, {"read_lock_holders": (), "backup_holds_lock": True, "unsynced_since": 0.0}, Action.NOTHING),
     ],
 )
 def test_the_writer_ends_a_global_read_lock_instead_of_handing_over(seconds, changes, action):
     memory = replace(ElectionState(locked_since=0.0, candidates=(B.name,), read_lock_holders=(17,)), **changes)
     assert decide(observed(A, A, synced=False, donor=True), memory, seconds).action is action
+
+
+def test_a_single_member_keeps_the_global_read_lock():
+    memory = ElectionState(locked_since=0.0, read_lock_holders=(17,))
+    assert decide(observed(A, A, synced=False, donor=True, view=(A,)), memory, 600).action is Action.NOTHING
 
 
 def test_a_donor_retries_a_blocked_handover_only_after_it_is_synced_again():

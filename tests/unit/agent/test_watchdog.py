@@ -1,11 +1,11 @@
-"""The watchdog tells a hung disk from a slow one."""
+"""The watchdog tells a hung disk from a slow one, and a waiting write from a read."""
 
 from types import SimpleNamespace
 
 import pytest
 
 from swarmbook.agent import watchdog
-from swarmbook.agent.stalls import HUNG_DISK
+from swarmbook.agent.stalls import HUNG_DISK, Progress
 from swarmbook.agent.status import Status
 
 IDLE = {
@@ -27,3 +27,47 @@ def test_a_disk_is_hung_only_if_one_write_does_not_finish(monkeypatch, seconds_p
         member._observe()
         observed.add(member.progress.fault)
     assert observed == faults
+
+
+def progress_after_20_s(monkeypatch, *, status, statement, lock, writer, peers=()):
+    """Observe galera-sw1 with a hung disk and one client, and return its progress."""
+    sessions = [["7", "app", "10.0.0.1:1", "app", "Query", "5", "User sleep", statement], ["lock", "7", lock]]
+
+    def query(first, *_, **__):
+        return sessions if "PROCESSLIST" in first else list((IDLE | status).items())
+
+    second = 0
+    monkeypatch.setattr(watchdog, "time", SimpleNamespace(monotonic=lambda: second))
+    monkeypatch.setattr(watchdog, "Client", lambda: SimpleNamespace(query=query))
+    member = watchdog.Watchdog("galera-sw1", lambda: Status(writer_name=writer), lambda: peers)
+    member.disk.writing = True
+    while second < 20:
+        second += 1
+        member._observe()
+    return member.progress
+
+
+@pytest.mark.parametrize(
+    ("statement", "lock", "holds_up_commits"),
+    [
+        ("/* report */ SELECT SLEEP(60)", "MDL_SHARED_READ", False),
+        ("CALL report()", "MDL_SHARED_READ", False),
+        ("CHECKSUM TABLE t", "MDL_SHARED_READ", False),
+        ("CALL bill()", "MDL_SHARED_WRITE", True),
+        ("/* order */ INSERT INTO t VALUES ()", "MDL_SHARED_WRITE", True),
+    ],
+)
+def test_a_hung_disk_holds_up_commits_only_if_a_client_writes(monkeypatch, statement, lock, holds_up_commits):
+    progress = progress_after_20_s(
+        monkeypatch, status={"read_only": "0"}, statement=statement, lock=lock, writer="galera-sw1"
+    )
+    assert progress.fault == HUNG_DISK
+    assert bool(progress.stalled_s) is holds_up_commits
+
+
+@pytest.mark.parametrize(("peers", "blocked"), [([Progress("galera-sw2", size=3)], False), ([], True)])
+def test_a_global_read_lock_blocks_an_idle_reader_only_if_the_writer_is_missing(monkeypatch, peers, blocked):
+    progress = progress_after_20_s(
+        monkeypatch, status={}, statement="NULL", lock="MDL_BACKUP_FTWRL2", writer="galera-sw2", peers=peers
+    )
+    assert progress.blocked is blocked
