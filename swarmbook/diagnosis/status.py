@@ -22,6 +22,8 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 from swarmbook.state.cluster import Cluster
 
+_AGENT_RETRY_S = 10
+
 
 @dataclass(frozen=True)
 class NodeStatus:
@@ -155,8 +157,12 @@ def status(book: Book) -> list[NodeStatus]:
                 return replace(row, galera=GaleraState.NOT_WANTED)
             row = _with_member(row, host.ask(member_probe(book.params, host.name), quiet=True))
             agent_status = host.ask(agent_status_probe(book.params, host.name), quiet=True)
+            if agent_status is None and row.serves:
+                # Ask again with a longer timeout, because the node may only be busy.
+                retry = agent_status_probe(book.params, host.name, min(_AGENT_RETRY_S, book.params.wait_timeout))
+                agent_status = host.ask(retry, quiet=True)
             if agent_status is None:
-                return row
+                return replace(row, impairment="its agent does not respond" if row.serves else "")
             return replace(
                 row,
                 writer_role=role_of(agent_status),
@@ -167,7 +173,15 @@ def status(book: Book) -> list[NodeStatus]:
         except SwarmbookError as error:
             return NodeStatus(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 
-    return list(book.fleet.each(query).values())
+    return mark_missing_writer(list(book.fleet.each(query).values()))
+
+
+def mark_missing_writer(rows: list[NodeStatus]) -> list[NodeStatus]:
+    """Mark the members as unhealthy if all of them are fenced. A standby's members have other roles."""
+    members = [row for row in rows if row.galera is not GaleraState.NOT_WANTED]
+    if any(row.writer_role != "fenced" for row in members):
+        return rows
+    return [replace(row, impairment=row.impairment or "there is no writer") if row in members else row for row in rows]
 
 
 def status_table(rows: list[NodeStatus]) -> Table:

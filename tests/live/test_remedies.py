@@ -95,6 +95,60 @@ def test_a_backup_stage_on_the_writer_is_ended_without_disconnecting_clients(clu
         assert idle.query("INSERT INTO beat VALUES ()") == 1
 
 
+def test_our_own_backup_on_the_writer_disconnects_no_client(cluster):
+    current = writer(cluster)
+    stages = "BACKUP STAGE START; BACKUP STAGE BLOCK_DDL; DO SLEEP(10); SHOW STATUS LIKE 'wsrep_local_state_comment'"
+    with connect(cluster, current, WRITER) as idle:
+        as_backup = f"docker exec --user mysql {container(cluster, current)} mariadb --user=mysql -Ne"
+        assert cluster.machine(current).sh(f'{as_backup} "{stages}"').endswith("Donor/Desynced")
+        assert idle.query("INSERT INTO beat VALUES ()") == 1
+    assert writer(cluster) == current
+
+
+@contextlib.contextmanager
+def read_locks(cluster, nodes):
+    holders = {node: session(cluster, node, "FLUSH TABLES WITH READ LOCK; DO SLEEP(600)") for node in nodes}
+    try:
+        yield
+    finally:
+        for node, holder in holders.items():
+            if is_open(cluster, node, holder):
+                root(cluster, node, f"KILL {holder}")
+
+
+def test_commits_resume_after_a_global_read_lock_on_every_member(cluster):
+    with read_locks(cluster, reversed(roles(cluster))):
+        until(lambda: commits(cluster), timeout=120)
+
+
+def test_an_idle_writer_is_replaced_although_both_readers_have_a_global_read_lock(cluster):
+    current, *readers = roles(cluster)
+    with read_locks(cluster, readers):
+        cluster.machine(current).sh("pkill -KILL -x mariadbd")
+        until(lambda: any(agent_status(cluster, node).get("writer") for node in readers), timeout=120, pause=1)
+
+
+def test_a_read_does_not_cost_the_writer_its_role_during_a_disk_pause(cluster):
+    current = writer(cluster)
+    view = status(cluster, current, "cluster_conf_id")
+    app(cluster, "CREATE OR REPLACE PROCEDURE report() SELECT SLEEP(600) FROM (SELECT COUNT(*) FROM beat) counted")
+    report = session(cluster, current, "CALL report()")
+    events.pause_disk(cluster, current)
+    assert is_open(cluster, current, report)
+    assert status(cluster, current, "cluster_conf_id") == view
+    root(cluster, current, f"KILL {report}; DROP PROCEDURE report")
+
+
+def test_status_fails_if_an_agent_does_not_respond(cluster):
+    machine = cluster.machine(roles(cluster)[1])
+    cluster.book("status").expect(0)
+    machine.signal_agent("STOP")
+    try:
+        cluster.book("status", wait_timeout=3).expect(1)
+    finally:
+        machine.signal_agent("CONT")
+
+
 def test_a_long_alter_survives_a_late_agent_and_a_paused_disk(cluster):
     current, reader, _ = roles(cluster)
     view = status(cluster, current, "cluster_conf_id")

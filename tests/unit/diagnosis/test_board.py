@@ -13,7 +13,7 @@ import pytest
 from swarmbook.diagnosis import board, shared_poll
 from swarmbook.diagnosis.board import Board, build_cards, show_board
 from swarmbook.diagnosis.shared_poll import RenderedPage, SharedPoll
-from swarmbook.diagnosis.status import NodeStatus, node_status_probe, status_table
+from swarmbook.diagnosis.status import NodeStatus, mark_missing_writer, node_status_probe, status_table
 from swarmbook.model.health import ClusterStatus, ConsulRole, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
@@ -105,6 +105,16 @@ def test_probe_output_is_parsed_into_a_row_and_rendered_in_the_table() -> None:
 )
 def test_galera_states_are_parsed(text: str, state: GaleraState) -> None:
     assert GaleraState.read(text) is state
+
+
+@pytest.mark.parametrize(
+    ("roles", "healthy"),
+    [(["writer", "fenced"], True), (["", ""], True), (["replica", "standby"], True), (["fenced", "fenced"], False)],
+)
+def test_a_cluster_without_a_writer_is_unhealthy(roles, healthy):
+    members = [replace(HEALTHY, writer_role=role) for role in roles]
+    rows = mark_missing_writer([*members, replace(HEALTHY, galera=GaleraState.NOT_WANTED)])
+    assert [row.healthy for row in rows] == [healthy, healthy, True]
 
 
 def test_a_missing_component_is_shown_as_broken_if_it_was_healthy_before() -> None:
