@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.base.extensions import Extension
+from swarmbook.base.proxies import register_proxy_passwords
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.book.display import display
 from swarmbook.book.result import StepResult
@@ -81,6 +82,7 @@ class Book:
         self.opened = time.monotonic()
         exempt_names_from_masking(params.names())
         self.cluster.register_secrets()
+        register_proxy_passwords()
         self._fleet: Fleet | None = None
         #: The user's notebook that has opened this book, if any.
         self.notebook: UserNotebook | None = None

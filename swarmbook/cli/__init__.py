@@ -19,6 +19,7 @@ from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.hints import use_file, use_program, use_provider
 from swarmbook.base.process import handle_signals
+from swarmbook.base.proxies import register_proxy_passwords
 from swarmbook.base.terminal import say
 from swarmbook.model.rundir import home
 from swarmbook.runner.forks import close_unclaimed_server, prestart_server
@@ -130,6 +131,7 @@ class _MainGroup(click.Group):
                 )
 
     def invoke(self, ctx: click.Context) -> Any:
+        register_proxy_passwords()
         # The Makefile sets this variable. Child processes must not inherit it, because the path is relative.
         use_program(os.environ.pop("SWARMBOOK_PROGRAM", ""), list(self.commands))
         try:

@@ -8,12 +8,12 @@ import os
 import re
 import ssl
 from pathlib import Path
-from urllib.parse import unquote, urlsplit
+from urllib.parse import urlsplit
 from urllib.request import getproxies_environment
 
 from requests.utils import DEFAULT_CA_BUNDLE_PATH
 
-from swarmbook.base.secrets import register
+from swarmbook.base.proxies import register_proxy_passwords
 
 #: The name of the CA bundle in the build context of ``trust/``.
 CA_BUNDLE = "build-ca.pem"
@@ -30,21 +30,9 @@ def _proxy_urls() -> dict[str, str]:
     return urls
 
 
-def register_proxy_passwords() -> None:
-    """Mask the passwords of the proxy variables in all output."""
-    for url in getproxies_environment().values():
-        login = url.split("://", 1)[-1].rpartition("@")[0]
-        if password := login.partition(":")[2]:
-            register(login)
-            # A URL parser ends the address at the first of these characters, and quotes that part in its error.
-            register(re.split("[#/?]", login)[0])
-            register(password)
-            register(unquote(password))
-
-
 def proxy_arguments() -> dict[str, str]:
     """Return the proxy variables as build arguments. Docker keeps these names out of an image and its history."""
-    register_proxy_passwords()
+    register_proxy_passwords(include_weak=True)
     values = _proxy_urls()
     if exceptions := getproxies_environment().get("no"):
         values["no"] = exceptions

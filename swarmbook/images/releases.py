@@ -11,8 +11,9 @@ import requests
 
 from swarmbook.base.activity import doing
 from swarmbook.base.external_errors import describe_error, is_external
+from swarmbook.base.proxies import register_proxy_passwords
 from swarmbook.base.secrets import mask
-from swarmbook.images.network import ca_bundle, register_proxy_passwords
+from swarmbook.images.network import ca_bundle
 
 RELEASES_URL = "https://releases.hashicorp.com"
 #: The Consul release that new clusters get.
@@ -73,7 +74,7 @@ def download_problem(address: str, timeout_s: float = 4.0) -> str:
     thread, because DNS lookups have no timeout.
     """
     results: queue.SimpleQueue[str] = queue.SimpleQueue()
-    register_proxy_passwords()
+    register_proxy_passwords(include_weak=True)
 
     def attempt() -> None:
         try:

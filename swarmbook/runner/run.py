@@ -21,6 +21,7 @@ from swarmbook.base.errors import ERROR_MIME, Interrupted, SwarmbookError, Usage
 from swarmbook.base.extensions import Extension
 from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.files import write_atomic
+from swarmbook.base.proxies import register_proxy_passwords
 from swarmbook.base.secrets import MASK, mask, mask_data, watch_cluster_folder
 from swarmbook.base.shadows import shadowing_files
 from swarmbook.base.terminal import say
@@ -176,6 +177,7 @@ def run_notebooks(
     folder.mkdir(parents=True, exist_ok=True)
     console = console if console is not None else Console(io.StringIO())
     exempt_names_from_masking()
+    register_proxy_passwords()
     for chapter in chapters:
         register_notebook_secrets(chapter.own, chapter.parameters, Path(cwd or ""))
     if any(chapter.own for chapter in chapters):

@@ -19,6 +19,7 @@ from urllib.parse import urlsplit
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.external_errors import is_external
+from swarmbook.base.proxies import register_proxy_password
 from swarmbook.base.secrets import mask, register
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.softlayer.simulator.auth import USERNAME
@@ -96,6 +97,7 @@ class SoftLayerApi:
                 code=Code.CREDENTIALS_MISSING,
             )
         register(str(api_key))
+        register_proxy_password(settings.get("proxy") or "")
         transport = transports.XmlRpcTransport(
             endpoint_url=self.endpoint,
             timeout=timeout_s,
