@@ -17,6 +17,12 @@ for _name in VARIABLES:
     os.environ.pop(_name, None)
 os.environ.update(_local)
 
+# The tests' servers listen on the loopback, which a proxy cannot reach.
+for _name in ("no_proxy", "NO_PROXY"):
+    _hosts = os.environ.get(_name) or os.environ.get(_name.swapcase(), "")
+    # The wildcard works only as the whole value.
+    os.environ[_name] = _hosts if _hosts == "*" else f"{_hosts},127.0.0.1,localhost,::1".lstrip(",")
+
 # A shell makes background jobs ignore SIGINT. The tests' subprocesses would inherit that, and could not be interrupted.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)

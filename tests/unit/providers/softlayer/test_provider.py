@@ -795,6 +795,8 @@ def test_the_simulator_never_receives_a_real_api_key(
     monkeypatch.setenv("SL_API_KEY", "a-very-real-key")
     monkeypatch.setenv("https_proxy", "http://127.0.0.1:9")
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")
+    monkeypatch.delenv("no_proxy")
+    monkeypatch.delenv("NO_PROXY")
     api = SoftLayerApi(rehearsal.rest, rehearsal.key)
     assert api.keys("any") == [] and api.rehearsal
     assert [(call.username, call.api_key) for call in cloud.calls] == [(USERNAME, rehearsal.key)]
