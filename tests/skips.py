@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import sys
 from collections import Counter
 from collections.abc import Generator
 from pathlib import Path
@@ -16,6 +17,37 @@ OPTIONAL_PROGRAMS = (Path(__file__).parent / "programs.txt").read_text().split()
 _NO_SKIPS = os.environ.get("SWARMBOOK_NO_SKIPS") == "1"
 #: Read at import, because tests change PATH.
 _PATH = os.environ.get("PATH", os.defpath) + ":/usr/sbin:/usr/local/sbin"
+#: The folders and files whose subject runs only on Linux: in a container, or as a shell script on a node.
+LINUX_ONLY = tuple(
+    Path(__file__).parent / "unit" / name
+    for name in (
+        "agent",
+        "components/backup/test_local_restore.py",
+        "components/backup/test_pipes.py",
+        "components/engine/test_unit.py",
+        "components/firewall/test_ports.py",
+        "components/galera/test_comparison.py",
+        "components/galera/test_exit_log.py",
+        "components/galera/test_probe.py",
+        "components/host/test_packages.py",
+        "components/host/test_readiness.py",
+        "diagnosis/test_logs.py",
+        "images/test_rewrite.py",
+        "images/test_safe_tls_shutdown.py",
+        "phases/provision/test_links.py",
+        "phases/test_destroy.py",
+        "phases/test_renewal.py",
+        "providers/lab/test_machine_init.py",
+        "ssh/test_upload.py",
+    )
+)
+
+
+def require_linux() -> None:
+    """Skip the current test on any other operating system."""
+    # `make test-macos` leaves sys.platform unchanged, so it still runs these tests.
+    if sys.platform != "linux":
+        pytest.skip("the test requires Linux; run it in a Linux virtual machine")
 
 
 def require_programs(*programs: str) -> None:
@@ -36,10 +68,13 @@ def _skip_if_a_program_cannot_start() -> Generator[None, None, None]:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "needs(*programs): skipped unless these programs are installed")
+    config.addinivalue_line("markers", "linux: skipped on any other operating system")
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)
 def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
+    if item.get_closest_marker("linux") or any(item.path.is_relative_to(path) for path in LINUX_ONLY):
+        require_linux()
     for marker in item.iter_markers("needs"):
         require_programs(*marker.args)
     yield from _skip_if_a_program_cannot_start()

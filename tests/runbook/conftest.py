@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import nbformat
+import psutil
 import pytest
 
 import swarmbook.base.errors
@@ -101,10 +102,9 @@ def until() -> Callable[..., Any]:
 def gone(pid: int) -> bool:
     """Tell whether a process has exited. A zombie counts, because a container without an init may never reap it."""
     try:
-        state = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0]
-    except OSError:
+        return psutil.Process(pid).status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
         return True
-    return state == "Z"
 
 
 @pytest.fixture(name="gone")

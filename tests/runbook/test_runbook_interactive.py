@@ -92,16 +92,15 @@ def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[
 
 
 @pytest.mark.slow
-def test_the_record_is_sealed_when_the_kernel_exits(root: Path, run_cell: Callable[[str], str]) -> None:
+def test_the_record_is_sealed_when_the_kernel_exits(
+    root: Path, run_cell: Callable[[str], str], until: Callable[..., object]
+) -> None:
     cells = [cell.source for cell in nbformat.read(root / "notebooks" / NOTEBOOK, 4).cells if cell.cell_type == "code"]
     for source in cells[:4]:
         assert run_cell(source) == "ok"
     run_cell("exit()")
     (run,) = (root / "runs" / "lab").glob("2*")
-    until_sealed = subprocess.run(
-        ["timeout", "60", "sh", "-c", f"until [ -e '{run}/manifest.json' ]; do sleep 0.1; done"]
-    )
-    assert until_sealed.returncode == 0
+    until((run / "manifest.json").exists, timeout=60)
 
 
 @pytest.mark.long

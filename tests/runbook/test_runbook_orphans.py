@@ -54,6 +54,7 @@ def assert_kernel_exits(subreaper: subprocess.Popen[bytes], pid: Path, folder: P
 
 
 @pytest.mark.slow
+@pytest.mark.linux
 def test_a_kernel_exits_if_its_runner_dies_during_startup(book: Any, tmp_path: Path, until: Any, gone: Any) -> None:
     folder = Path("/tmp") / f"swbt-{os.getpid()}-{tmp_path.name[-3:]}"  # socket paths must be short
     folder.mkdir()
@@ -101,6 +102,7 @@ asyncio.run(main())
 
 
 @pytest.mark.slow
+@pytest.mark.linux
 def test_a_kernel_exits_if_its_runner_dies_before_the_parent_watcher_starts(
     book: Any, tmp_path: Path, gone: Any
 ) -> None:

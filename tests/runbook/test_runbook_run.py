@@ -288,6 +288,7 @@ sys.exit(run_notebooks([NotebookJob(here / "a.ipynb", {}, "01", "a")], here / "r
 
 
 @pytest.mark.parametrize(("cell", "code", "status"), [("1", 0, "completed"), ("1/0", 3, "failed")])
+@pytest.mark.linux
 def test_a_run_completes_when_its_stdout_is_on_a_full_disk(
     book: Any, tmp_path: Path, summary: Any, cell: str, code: int, status: str
 ) -> None:

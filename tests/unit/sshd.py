@@ -15,7 +15,7 @@ import pytest
 
 from swarmbook.docker.capabilities import missing_capabilities
 from swarmbook.ssh.keys import generate_key
-from tests.skips import require_programs
+from tests.skips import require_linux, require_programs
 
 SSHD = shutil.which("sshd", path=os.environ.get("PATH", "") + ":/usr/sbin:/usr/local/sbin")
 
@@ -47,6 +47,7 @@ class Server:
     """An sshd on a free port that accepts one key. It needs no root, because the current user logs in."""
 
     def __init__(self, folder: Path, **more: object) -> None:
+        require_linux()  # the server stands in for a node
         require_programs("sshd", "ssh")
         _require_login()
         if os.geteuid() == 0:

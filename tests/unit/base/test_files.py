@@ -70,11 +70,13 @@ def test_the_old_content_is_readable_until_the_rename(tmp_path: Path, monkeypatc
 
 def test_the_folder_is_synced_after_the_rename(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A power cut undoes a rename unless the folder is synced."""
-    synced, order, fsync, replace = [], [], os.fsync, os.replace
+    order, fsync, replace = [], os.fsync, os.replace
 
     def watched(handle: int) -> None:
-        synced.append(Path(os.readlink(f"/proc/self/fd/{handle}")))
-        order.append(f"sync {synced[-1].name}" if synced[-1].is_dir() else "sync file")
+        (synced,) = (
+            path for path in (tmp_path, *tmp_path.rglob("*")) if os.path.samestat(path.stat(), os.fstat(handle))
+        )
+        order.append(f"sync {synced.name}" if synced.is_dir() else "sync file")
         fsync(handle)
 
     monkeypatch.setattr(os, "fsync", watched)

@@ -22,7 +22,7 @@ from swarmbook.images import releases
 from swarmbook.images.pins import download_notice, pin, recipe_of
 from swarmbook.images.releases import DEFAULT_VERSION, dockerfile_and_arguments, download_problem
 from swarmbook.params import Params
-from tests.skips import require_programs
+from tests.skips import require_linux, require_programs
 
 VERSION = "1.22.5"
 SUMS = f"consul_{VERSION}_SHA256SUMS"
@@ -66,6 +66,7 @@ class Signer:
 
 @pytest.fixture(scope="module")
 def signers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Signer, Signer]]:
+    require_linux()
     require_programs("gpg", "gpgv", "curl", "unzip")
     folder = tmp_path_factory.mktemp("gpg")
     both = Signer(folder / "a", "hashicorp"), Signer(folder / "b", "stranger")
@@ -322,6 +323,7 @@ def test_the_package_is_fetched_from_the_debian_archive_if_the_mirror_lacks_it(
 # -- starting ----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.linux
 def test_the_consul_entrypoint_deletes_the_last_seen_timestamp_and_keeps_the_raft_data(
     root: Path, tmp_path: Path
 ) -> None:

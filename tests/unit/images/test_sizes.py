@@ -40,6 +40,7 @@ def test_each_file_in_an_image_counts_once_towards_the_size_of_its_package() -> 
     assert sum(size for _, size in found) == sum(map(len, files.values()))
 
 
+@pytest.mark.linux
 def test_a_full_temporary_folder_is_reported_and_leaves_no_container(monkeypatch: pytest.MonkeyPatch) -> None:
     client = Mock()
     client.api.create_container.return_value = {"Id": READER}

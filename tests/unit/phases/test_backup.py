@@ -554,6 +554,7 @@ with Restic(sys.argv[1], Secret("x", "a-Password-of-ours-1"), 120).open_snapshot
 
 
 @pytest.mark.slow
+@pytest.mark.linux
 def test_a_killed_run_leaves_no_truncated_snapshot(repository: Restic) -> None:
     repository.initialize()
     killed = subprocess.run([sys.executable, "-c", KILLED, repository.repository], capture_output=True, check=False)

@@ -88,7 +88,7 @@ def test_the_locked_version_of_every_requirement_is_within_its_declared_range(
             assert requirement.specifier.contains(exact.version), f"{requirement} and {pin}"
 
 
-@pytest.mark.parametrize("version", ["3.10", "3.11", "3.12", "3.13"])
+@pytest.mark.parametrize("version", ["3.10", "3.11", "3.12", "3.13", "3.14"])
 def test_all_lock_files_pin_the_same_version_of_each_package_per_python(
     root: Path, project: dict[str, Any], version: str
 ) -> None:
@@ -212,6 +212,6 @@ def test_missing_test_programs_are_reported_in_one_line(root: Path, tmp_path: Pa
     (line,) = done.stderr.splitlines()
     assert "chromium linux.uml" in line and line.endswith("sudo apt-get install chromium user-mode-linux")
     assert needs("root", "sh").returncode == 2
-    (tmp_path / "chromium").symlink_to("/bin/true")
+    (tmp_path / "chromium").symlink_to("/bin/sh")
     assert needs("chromium").returncode == 0
     assert needs("nonsense").returncode == 2

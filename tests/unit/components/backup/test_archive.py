@@ -631,6 +631,7 @@ def test_a_period_without_binary_logging_remains_a_gap_in_the_archive() -> None:
 
 
 @pytest.mark.needs("zstd")
+@pytest.mark.linux
 def test_a_segment_is_extracted_whatever_padding_follows_it(tmp_path):
     segment = zstandard.compress(index_file(b"1 2 3\n") + empty_tar() + bytes(1 << 20))
     subprocess.run(["bash", "-o", "pipefail", "-c", extract_command(str(tmp_path))], input=segment, check=True)

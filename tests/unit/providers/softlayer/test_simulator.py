@@ -283,6 +283,7 @@ def test_an_unsupported_method_is_reported(client: Any) -> None:
         client.call("Hardware", "getObject", id=1)
 
 
+@pytest.mark.linux
 def test_the_simulator_listens_only_on_localhost(rehearsal: Simulator) -> None:
     port = int(rehearsal.url.rpartition(":")[2])
     other = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
