@@ -12,6 +12,7 @@ import hashlib
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from swarmbook.base.calls import CallKind, log_call
 from swarmbook.base.catalog import code_for_message
@@ -109,6 +110,15 @@ class Engine:
         )
 
     # -- the engine --------------------------------------------------------------------------------------------
+
+    def is_remote(self) -> bool:
+        """Tell whether the client connects to another computer, through ``DOCKER_HOST`` or a Docker context."""
+        api = self.client.api
+        url = api.base_url
+        # For SSH, the SDK's URL is a placeholder. For a Unix socket, the URL's host is localhost.
+        if url == "http+docker://ssh":
+            url = f"ssh://{api.get_adapter(url).ssh_host}"
+        return urlsplit(url).hostname not in ("localhost", "127.0.0.1", "::1")
 
     def ping(self) -> None:
         """Raise an error if the engine does not respond."""

@@ -23,6 +23,7 @@ from swarmbook.model.checks import Check
 
 _PID_FILE = Path("/run/swarmbook-dockerd.pid")
 _LOG_FILE = Path("/var/log/swarmbook-dockerd.log")
+_FIX_DOCKER_HOST = "start that engine, or: unset DOCKER_HOST"
 _INSTALL_DOCKER = "install Docker (https://docs.docker.com/engine/install/) and run again"
 
 
@@ -37,10 +38,18 @@ def running_engine() -> Engine | None:
         raise EngineUnavailable(
             "the Docker Engine at DOCKER_HOST does not respond",
             where=f"DOCKER_HOST={docker_host}",
-            next="start that engine, or: unset DOCKER_HOST",
+            next=_FIX_DOCKER_HOST,
             code=Code.ENGINE_NOT_THERE,
         )
     return engine
+
+
+def docker_host_problem() -> tuple[str, str] | None:
+    """Return the reason and the fix to report if no engine responds; None unless ``DOCKER_HOST`` is set."""
+    docker_host = local_engine_environment().get("DOCKER_HOST")
+    if not docker_host:
+        return None
+    return f"the Docker Engine at DOCKER_HOST={docker_host} does not respond", _FIX_DOCKER_HOST
 
 
 def ensure_engine(timeout_s: float = 60) -> Engine:
@@ -194,7 +203,10 @@ def stop_own_engine(timeout_s: float = 30) -> bool:
     if local_engine_environment().get("DOCKER_HOST"):
         return False
     engine = local_engine()
-    if not _PID_FILE.exists() or engine is None or Containers(engine).any_running():
+    if not _PID_FILE.exists() or engine is None:
+        return False
+    # A Docker context can also select a different engine.
+    if engine.is_remote() or Containers(engine).any_running():
         return False
     pid = int(_PID_FILE.read_text())
     if Path(f"/proc/{pid}/comm").exists() and Path(f"/proc/{pid}/comm").read_text().strip() == "dockerd":

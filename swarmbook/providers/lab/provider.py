@@ -145,11 +145,11 @@ class LabProvider(Provider):
 
     def provision(self, changes: Sequence[Change]) -> None:
         params = self._book.params
+        if any(change.action is Action.CREATE for change in changes):
+            require_lab_host(second_disk=False)
         planned_without_engine = self._machines_if_engine_runs() is None and any(
             change.action is Action.START_MACHINE for change in changes
         )
-        if any(change.action is Action.CREATE for change in changes):
-            require_lab_host(second_disk=False)
         image, preloaded = self._images(changes)
         # The plan was made without an engine. Now that the engine is running, check that the machines exist.
         if planned_without_engine:

@@ -9,13 +9,16 @@ from collections.abc import Collection
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.docker.api import Info
-from swarmbook.docker.host_engine import check_engine_available, engine_start_problem, running_engine
-from swarmbook.docker.local import local_engine_environment
+from swarmbook.docker.host_engine import (
+    check_engine_available,
+    docker_host_problem,
+    engine_start_problem,
+    running_engine,
+)
 from swarmbook.model.checks import Check
 
 #: The kernel modules that a lab machine's second disk needs. Each maps to the /proc file that shows whether it is
@@ -76,22 +79,16 @@ def _in_user_namespace() -> bool:
     return _UID_MAP.exists() and _UID_MAP.read_text().split() != ["0", "0", str(2**32 - 1)]
 
 
-def _engine_info() -> Info | None:
-    engine = running_engine()
-    if engine is None:
-        return None
-    with closing(engine):
-        return engine.info()
-
-
-def _separate_network_problem(engine: Info) -> tuple[str, str] | None:
+def _separate_network_problem(engine: Info, *, is_remote: bool) -> tuple[str, str] | None:
     """Detect an engine whose published ports are not on this computer's loopback interface."""
     # A container with host networking has its host's name. Desktop engines forward the ports from their own machine.
     if engine.host_name in ("", platform.node(), "docker-desktop"):
         return None
-    remote = urlsplit(local_engine_environment().get("DOCKER_HOST", "")).hostname
-    if remote not in (None, "localhost", "127.0.0.1", "::1"):
-        return f"the engine runs on another computer, {engine.host_name}", "unset DOCKER_HOST"
+    if is_remote:
+        return (
+            f"the engine runs on another computer, {engine.host_name}",
+            "unset DOCKER_HOST DOCKER_CONTEXT; docker context use default",
+        )
     if _CONTAINER_MARK.exists() and not _DOCKER_BRIDGE.exists():
         return (
             f"this container does not share the network of the engine's host, {engine.host_name}",
@@ -105,19 +102,28 @@ def find_lab_problem(*, second_disk: bool = False) -> tuple[str, str] | None:
 
     Args:
         second_disk: Whether the machines need a real disk. Otherwise they can use a plain volume.
-
-    Raises:
-        EngineUnavailable: ``DOCKER_HOST`` names an engine that does not respond.
     """
+    try:
+        engine = running_engine() if platform.system() == "Linux" else None
+    except EngineUnavailable as error:
+        if error.code is not Code.ENGINE_NOT_THERE:
+            raise
+        return docker_host_problem()
+    if engine is None:
+        return _find_problem(None, is_remote=False, second_disk=second_disk)
+    with closing(engine):
+        return _find_problem(engine.info(), is_remote=engine.is_remote(), second_disk=second_disk)
+
+
+def _find_problem(info: Info | None, *, is_remote: bool, second_disk: bool) -> tuple[str, str] | None:
     system = platform.system()
-    info = _engine_info() if system == "Linux" else None
     local = system == "Linux" and (info is None or info.kernel == platform.release())
     missing = [module for module in _MODULES if second_disk and local and not _module_available(module)]
     problem = lab_host_problem(info, system, missing)
     if problem:
         return problem
     if info is not None:
-        return _separate_network_problem(info)
+        return _separate_network_problem(info, is_remote=is_remote)
     if _in_user_namespace():
         return "this is a user namespace, which cannot run a swarm", _ALTERNATIVES
     return engine_start_problem()
@@ -138,7 +144,7 @@ def require_lab_host(*, second_disk: bool = True) -> None:
         return
     reason, fix = problem
     advice = f"{fix}. To try a runbook that needs no lab: {RUNBOOK_WITHOUT_LAB}"
-    if problem == engine_start_problem():
+    if problem in (docker_host_problem(), engine_start_problem()):
         raise EngineUnavailable(reason, where="this computer", next=advice, code=Code.ENGINE_NOT_THERE)
     raise WorldError(
         "this computer cannot run a lab; nothing was created",

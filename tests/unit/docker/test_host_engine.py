@@ -59,9 +59,20 @@ def test_apt_failures_other_than_a_held_lock_are_not_retried(apt: Path) -> None:
     assert "Unable to locate" in str(caught.value.seen)
 
 
-@pytest.mark.parametrize("docker_host, stopped", [("", True), ("unix:///another.sock", False)])
-def test_the_started_engine_is_not_stopped_because_another_one_is_idle(tmp_path, monkeypatch, docker_host, stopped):
+@pytest.mark.linux
+@pytest.mark.parametrize(
+    ("docker_host", "url", "stopped"),
+    [
+        ("", "http+docker://localhost", True),
+        ("unix:///another.sock", "http+docker://localhost", False),
+        ("", "https://context.example:2376", False),
+    ],
+)
+def test_the_started_engine_is_not_stopped_because_another_one_is_idle(
+    tmp_path, monkeypatch, docker_host, url, stopped
+):
     idle = Mock()
+    idle.api.base_url = url
     idle.containers.list.return_value = idle.api.containers.return_value = []
     monkeypatch.setattr(host_engine, "local_engine", lambda: Engine(idle, "here"))
     monkeypatch.setattr(host_engine, "_PID_FILE", tmp_path / "pid")

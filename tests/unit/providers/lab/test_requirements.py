@@ -4,12 +4,13 @@ import platform
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import docker
 import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.docker import capabilities, host_engine
-from swarmbook.docker.api import Info
+from swarmbook.docker.api import Engine, Info
 from swarmbook.model.change import Action, Change
 from swarmbook.providers.lab import provider, requirements
 from swarmbook.testing.errors import raises
@@ -20,7 +21,7 @@ DOCKER_DEFAULT = 0xA80425FB
 
 def running(*security):
     info = Info.from_json({"KernelVersion": platform.release(), "OSType": "linux", "SecurityOptions": security})
-    return Mock(info=lambda: info)
+    return Mock(info=lambda: info, is_remote=lambda: False)
 
 
 @pytest.fixture
@@ -103,14 +104,25 @@ def test_only_a_second_disk_requires_btrfs(computer):
     ("docker_host", "files", "possible"),
     [
         ("ssh://builder.example", [], False),
+        ("ssh://me@localhost:2222", [], True),
+        ("tcp://builder.example:2375", [], False),
         ("tcp://127.0.0.1:2375", [], True),
-        ("", ["container"], False),
-        ("", ["container", "bridge"], True),
+        ("unix:///no-engine.sock", [], True),
+        ("unix:///no-engine.sock", ["container"], False),
+        ("unix:///no-engine.sock", ["container", "bridge"], True),
     ],
 )
-def test_the_engine_must_share_the_loopback(computer, monkeypatch, tmp_path, docker_host, files, possible):
-    computer(engine=Mock(info=lambda: Info.from_json({"Name": "another-host"})))
-    monkeypatch.setenv("DOCKER_HOST", docker_host)
+@pytest.mark.parametrize("variable", ["DOCKER_HOST", "DOCKER_CONTEXT"])
+def test_the_engine_must_share_the_loopback(computer, monkeypatch, tmp_path, variable, docker_host, files, possible):
+    (tmp_path / "config.json").write_text("{}")
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    docker.ContextAPI.create_context("chosen", host=docker_host)
+    monkeypatch.delenv("DOCKER_HOST")
+    monkeypatch.setenv(variable, docker_host if variable == "DOCKER_HOST" else "chosen")
+    # With these options, the client does not connect before its first request.
+    engine = Engine(docker.from_env(version="1.44", use_ssh_client=True), "here")
+    monkeypatch.setattr(engine, "info", lambda: Info.from_json({"Name": "another-host"}))
+    computer(engine=engine)
     monkeypatch.setattr(requirements, "_CONTAINER_MARK", tmp_path / "container")
     monkeypatch.setattr(requirements, "_DOCKER_BRIDGE", tmp_path / "bridge")
     for name in files:
@@ -122,3 +134,15 @@ def test_docker_is_not_installed_where_it_cannot_start(computer):
     computer(bounding_set=DOCKER_DEFAULT)
     with raises(Code.ENGINE_NOT_THERE, "SYS_ADMIN"):
         host_engine.ensure_engine()
+
+
+@pytest.mark.parametrize("facts", [{}, {"user": 1000}, {"uid_map": "0 1000 1"}, {"modules": []}])
+def test_an_unresponsive_docker_host_makes_a_lab_impossible(computer, open_book, monkeypatch, facts):
+    lab = provider.LabProvider(open_book("01"))
+    computer(**facts)
+    monkeypatch.setattr(host_engine, "local_engine_environment", lambda: {"DOCKER_HOST": "unix:///no-engine.sock"})
+    reason, _ = requirements.find_lab_problem(second_disk=True)
+    assert "unix:///no-engine.sock" in reason
+    with raises(Code.ENGINE_NOT_THERE, "unix:///no-engine.sock") as caught:
+        lab.provision([Change("sw1", Action.CREATE)])
+    assert requirements.RUNBOOK_WITHOUT_LAB in caught.value.next
