@@ -244,6 +244,7 @@ def build_image(
     fresh: bool = False,
     architecture: str = "",
     host_network: bool = False,
+    advice: str = "",
 ) -> None:
     """Build an image.
 
@@ -253,6 +254,7 @@ def build_image(
         say: Called with the first line of each progress event.
         fresh: Disable the build cache.
         architecture: The CPU architecture, if it differs from the engine's.
+        advice: Further advice to add to the error if the build fails.
 
     Raises:
         WorldError: The build failed (``build-failed``). The error includes the last lines of output.
@@ -278,10 +280,11 @@ def build_image(
                 say(printed[0])
             if "error" in event:
                 message = str(event["error"])
+                retry = "fix the error shown above and run again; the build resumes at the failed step"
                 raise WorldError(
                     f"the image {tag} could not be built",
                     where=dockerfile,
                     seen="\n".join([*_failure_lines(lines), message[-_MAX_MESSAGE_LENGTH:]]),
-                    next="fix the error shown above and run again; the build resumes at the failed step",
+                    next=f"{retry}. {advice}" if advice else retry,
                     code=code_for_message(message) or Code.BUILD_FAILED,
                 )

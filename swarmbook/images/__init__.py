@@ -43,6 +43,9 @@ _SCHEDULER = (
     "components/backup/retries",
     "components/backup/metrics",
 )  # fmt: skip
+_CONSUL_ADVICE = (
+    "If HashiCorp's release or signing key cannot be downloaded, a new cluster can use consul_source: debian"
+)
 _trust_lock = threading.Lock()
 
 
@@ -238,6 +241,7 @@ def _build(
         dockerfile,
         arguments={**arguments, "BASE": base, **proxy_arguments()},
         host_network=proxy_is_local(),
+        advice=_CONSUL_ADVICE if "CONSUL_VERSION" in arguments else "",
         labels=labels,
         say=report,
         fresh=fresh,

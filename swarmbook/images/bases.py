@@ -98,7 +98,7 @@ def suite_of(image: str) -> str:
 
 
 def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "", pull_error: str = "") -> None:
-    """Build a Debian base from the mirror that this computer's own apt uses."""
+    """Build a Debian base from Debian's default mirror. mmdebstrap ignores this computer's apt sources."""
     if shutil.which("mmdebstrap") is None:
         if os.geteuid() != 0 or shutil.which("apt-get") is None:
             raise EngineUnavailable(
@@ -127,7 +127,7 @@ def _bootstrap(engine: Engine, suite: str, tag: str, architecture: str = "", pul
                 "the base image could not be built with mmdebstrap",
                 where=f"mmdebstrap {suite}",
                 seen=f"docker pull: {pull_error}\n{tail}",
-                next="check the mirror in /etc/apt/sources.list"
+                next="allow access to Debian's default mirror, or set lab_base_image to an image that can be pulled"
                 if os.geteuid() == 0
                 # Without uidmap, an unprivileged mmdebstrap cannot create files owned by root.
                 else "to build without root: apt-get install uidmap; or run once as root: swarmbook images PARAMS --refresh",

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -19,6 +20,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.images import delivery
 from swarmbook.components.images.delivery import ensure_images, image_of
+from swarmbook.docker.api import Engine
 from swarmbook.docker.images import Image
 from swarmbook.images import Recipe, bases, ensure_image, has_verified_image
 from swarmbook.images.bases import Base
@@ -414,7 +416,7 @@ def test_the_base_image_depends_on_the_mariadb_series(version: Any, name: str, b
     assert recipe_of(params, name).base == base
 
 
-@pytest.mark.parametrize(("user", "words"), [(0, "/etc/apt/sources.list"), (1001, "apt-get install uidmap")])
+@pytest.mark.parametrize(("user", "words"), [(0, "lab_base_image"), (1001, "apt-get install uidmap")])
 def test_the_advice_after_a_failed_base_bootstrap_depends_on_root_access(
     user: int, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -426,3 +428,18 @@ def test_the_advice_after_a_failed_base_bootstrap_depends_on_root_access(
     with pytest.raises(WorldError) as caught:
         bases._bootstrap(SimpleNamespace(), "trixie", "swarmbook/base:trixie")  # type: ignore[arg-type]
     assert words in str(caught.value.next) and "chroot mode" in str(caught.value.seen)
+
+
+@pytest.mark.parametrize(("source", "advised"), [("auto", True), ("hashicorp", True), ("debian", False)])
+def test_a_failed_build_of_hashicorps_consul_names_the_other_source(
+    monkeypatch: pytest.MonkeyPatch, source: str, advised: bool
+) -> None:
+    client = Mock()
+    client.api.build.return_value = [{"error": "consul-release: no source has the signing key"}]
+    monkeypatch.setattr("swarmbook.images.releases.download_problem", lambda _: "")
+    monkeypatch.setattr(images, "_with_trusted_cas", lambda _, base, *__: base)
+    recipe = Recipe("consul", "base", source)
+    with pytest.raises(WorldError) as caught:
+        images._build_and_tag(Engine(client, "here"), recipe, Base("base", pulled=True), fresh=False)
+    assert caught.value.code is Code.BUILD_FAILED
+    assert ("consul_source: debian" in str(caught.value.next)) is advised
