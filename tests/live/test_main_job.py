@@ -20,6 +20,8 @@ from .conftest import ROOT, Done, Lab
 NODES = ["sw1", "sw2", "sw3"]
 #: The folder for the runs and their signers' keys, which `make docs` publishes in CI.
 SITE_RUNS = ROOT / "test-results" / "shown"
+#: dockerd's errors for a file system that cannot hold overlay2 layers.
+NO_OVERLAY = re.compile("driver not supported|backing file system is unsupported|without d_type support")
 
 
 @pytest.fixture(scope="module")
@@ -49,8 +51,13 @@ def test_the_default_consul_is_used_where_it_can_be_downloaded(lab: Lab) -> None
 
 def test_the_machines_share_the_unpacked_images(lab: Lab) -> None:
     built(lab)
-    if any(command.text == "lab-machine pack" for command in read_record(lab.runs[0]).commands):
+    # Only a failed preload is recorded.
+    failure = "\n".join(
+        command.tail for command in read_record(lab.runs[0]).commands if command.text == "lab-machine pack"
+    )
+    if NO_OVERLAY.search(failure):
         pytest.skip("the images could not be preloaded; keep Docker's data on a file system that supports overlayfs")
+    assert not failure, failure
     machine = lab.machine("sw1")
     layers = machine.sh("readlink -f $(docker image inspect -f '{{.GraphDriver.Data.UpperDir}}' $(docker image ls -q))")
     assert [layer.startswith("/var/lib/lab-images/") for layer in layers.split()] == [True, True]
