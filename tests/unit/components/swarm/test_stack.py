@@ -70,6 +70,13 @@ def test_the_agent_configuration_matches_its_role_and_version(node: MakeNode, ro
     json.dumps(config)
 
 
+@pytest.mark.parametrize("role", ["server", "client"])
+def test_hashicorps_consul_gets_no_service_mesh_and_no_peering(node: MakeNode, role: str) -> None:
+    config = consul_config.agent_config(Params().view("04"), node("sw2"), role, ["10.9.0.1"], (), modern=True)
+    assert config["connect"] == {"enabled": False}
+    assert config["peering"] == {"enabled": False}
+
+
 def test_name_servers_from_the_parameters_take_precedence(node: MakeNode) -> None:
     params = Params(dns_primary="9.9.9.9", dns_secondary="1.1.1.1").view("04")
     assert consul_config.agent_config(params, node(), "client", [], ("192.0.2.53",), True)["recursors"] == [
