@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes requirements/*.txt: each environment's packages with their SHA-256 hashes, for Python 3.10 to 3.13.
+# Writes requirements/*.txt: each environment's packages with their SHA-256 hashes, for Python 3.10 to 3.14.
 # Usage: tools/lock.sh [--upgrade]     Without --upgrade, versions that still satisfy the constraints are kept.
 # uv resolves for all Python versions at once, which pip cannot do. It is installed in a temporary environment.
 set -eu
@@ -26,7 +26,7 @@ lock() {
     name=$1
     shift
     {
-        echo "# The environment '$name', by hash, on Python 3.10 to 3.13. Made by: make lock"
+        echo "# The environment '$name', by hash, on Python 3.10 to 3.14. Made by: make lock"
         resolve --generate-hashes -c "$work/all.txt" "$@"
     } > "$work/$name.txt"
     mv "$work/$name.txt" "requirements/$name.txt"
@@ -39,7 +39,7 @@ lock docs --extra docs
 # The RO-Crate validator has its own lock, because it requires a different version of rich.
 crate=tests/unit/ro-crate/requirements.txt
 {
-    echo "# The validator of the runs' crates, by hash, on Python 3.10 to 3.13. Made by: make lock"
+    echo "# The validator of the runs' crates, by hash, on Python 3.10 to 3.14. Made by: make lock"
     echo 'roc-validator>=0.13' | "$work/venv/bin/uv" pip compile -q --universal --python-version 3.10 --no-annotate --no-header \
         --no-emit-index-url --generate-hashes ${1:-} -
 } > "$work/crate.txt"
