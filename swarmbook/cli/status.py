@@ -32,7 +32,7 @@ from swarmbook.state.cluster import Cluster
 def status(params: Params, as_json: bool) -> None:
     """Show the state of every node and how to connect.
 
-    Exits with code 1 if a node is unhealthy, or 3 if a node is unreachable.
+    Exits with code 1 if a node is unhealthy or there is no writer, and 3 if a node is unreachable.
     """
     from swarmbook.diagnosis.status import connection_instructions, describe_outage, status_table
     from swarmbook.diagnosis.status import status as query_status

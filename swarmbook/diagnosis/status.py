@@ -22,6 +22,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 from swarmbook.state.cluster import Cluster
 
+#: The lowest value of wait_timeout.
 _AGENT_RETRY_S = 10
 
 
@@ -159,7 +160,7 @@ def status(book: Book) -> list[NodeStatus]:
             agent_status = host.ask(agent_status_probe(book.params, host.name), quiet=True)
             if agent_status is None and row.serves:
                 # Ask again with a longer timeout, because the node may only be busy.
-                retry = agent_status_probe(book.params, host.name, min(_AGENT_RETRY_S, book.params.wait_timeout))
+                retry = agent_status_probe(book.params, host.name, _AGENT_RETRY_S)
                 agent_status = host.ask(retry, quiet=True)
             if agent_status is None:
                 return replace(row, impairment="its agent does not respond" if row.serves else "")

@@ -144,7 +144,7 @@ def test_status_fails_if_an_agent_does_not_respond(cluster):
     cluster.book("status").expect(0)
     machine.signal_agent("STOP")
     try:
-        cluster.book("status", wait_timeout=3).expect(1)
+        cluster.book("status").expect(1)
     finally:
         machine.signal_agent("CONT")
 
