@@ -216,6 +216,9 @@ class Agent:
         row = poll.row
         # A disconnected server cannot commit until it restarts, and fencing it would hang.
         if poll.cluster_status == "Disconnected":
+            if poll.local_state == "Inconsistent":
+                with contextlib.suppress(OSError):
+                    datadir.mark_unsafe()
             # Sync the server's last errors, so that the reason for the disconnect survives a power cut.
             with contextlib.suppress(OSError):
                 datadir.sync(SERVER_STATUS, DATA)

@@ -128,6 +128,8 @@ def inspect_datadir(processes: Processes) -> tuple[DatadirState, str]:
         # Remove .sst last, so that an interruption cannot leave a partial datadir that looks complete.
         remove(*(path for path in DATA.iterdir() if path.name not in (".sst", "lost+found")), DATA / ".sst")
     (DATA / "sst_in_progress").unlink(missing_ok=True)
+    # A new container reuses process IDs, so the script would take another process for its previous instance.
+    (DATA / "wsrep_sst.pid").unlink(missing_ok=True)
     if not (DATA / "ibdata1").exists():
         # If the member's position was unknown before the state transfer, the old datadir that was moved aside may hold
         # the cluster's last commits. Report the data as irreplaceable until a state transfer has succeeded.
@@ -232,8 +234,17 @@ def move_aside() -> None:
 def force_full_state_transfer() -> None:
     """Make Galera request a full state transfer."""
     with as_mysql():
-        _GRASTATE.unlink(missing_ok=True)
-        sync(DATA)
+        mark_unsafe()
+
+
+def mark_unsafe() -> None:
+    """Keep the data from being used again, because it may lack a change from before its position.
+
+    Galera records a failure to apply a change by writing to grastate.dat, which can fail on a full disk. Removing the
+    file needs no space. The caller must run as the server's user.
+    """
+    _GRASTATE.unlink(missing_ok=True)
+    sync(DATA)
 
 
 def allow_bootstrap(position: Position) -> None:

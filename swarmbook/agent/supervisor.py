@@ -91,6 +91,11 @@ class Supervisor:
             if self._report.state is State.RESUMING:
                 processes.stop_server(signal.SIGKILL)
             raise
+        except ServerExited:
+            # On a full disk, the server may have failed to apply a change without being able to record that.
+            if _disk_is_full() and any(peer.state is State.PRIMARY for peer in self._peers()):
+                datadir.force_full_state_transfer()
+            raise
 
     def _supervise(self) -> None:
         while True:

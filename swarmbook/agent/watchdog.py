@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from swarmbook.agent import peers, stalls, vitals
+from swarmbook.agent import datadir, peers, stalls, vitals
 from swarmbook.agent.client import Client, ServerError, ServerNotListening
 from swarmbook.agent.eviction import signal_server
 from swarmbook.agent.flow_control import FlowControl
@@ -82,6 +82,9 @@ class Watchdog:
         if me.fault and self._must_leave():
             # Kill the server before logging, because the log may be on the disk that has failed.
             signal_server(signal.SIGKILL)
+            if me.fault == stalls.FULL_DISK:  # the server may just have failed to apply a change
+                with contextlib.suppress(OSError):
+                    datadir.mark_unsafe()
             log(f"this member leaves the cluster, because {me.fault}")
             return
         if not sessions:

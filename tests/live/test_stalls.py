@@ -221,6 +221,19 @@ def test_a_writer_keeps_a_copy_of_a_commit_that_the_other_members_rejected(lab):
     lab.machine(node).sh(f"rm -r {FOLDER}/forked-*")
 
 
+def test_a_member_that_cannot_record_its_failure_to_apply_a_change_is_replaced(lab):
+    node = reader(lab)
+    machine = lab.machine(node)
+    app(lab, "CREATE TABLE holes (id INT PRIMARY KEY, v INT) SELECT 1 id, 0 v")
+    root(lab, node, f"SET wsrep_sync_wait = 7; {ONLY_HERE} DELETE FROM holes")
+    # Galera keeps the old file open, so its write is lost, as on a full disk.
+    machine.sh(f"cd {FOLDER}/data && cp -p grastate.dat copy && mv copy grastate.dat")
+    with rejoining(lab, node):
+        app(lab, "UPDATE holes SET v = 1")
+    assert root(lab, node, "SELECT v FROM holes") == "1"
+    machine.sh(f"rm -rf {FOLDER}/forked-*")
+
+
 def test_data_without_a_readable_position_is_set_aside(lab):
     node = reader(lab)
     with rejoining(lab, node):

@@ -157,6 +157,18 @@ def test_an_evicted_server_is_not_fenced(monkeypatch: pytest.MonkeyPatch, status
     assert ("SET GLOBAL read_only = 1;" in sent) is fenced
 
 
+@pytest.mark.parametrize(("state", "kept"), [("Inconsistent", False), ("Initialized", True)])
+def test_the_saved_state_of_an_inconsistent_server_is_removed(monkeypatch, tmp_path, state, kept):
+    saved = tmp_path / "grastate.dat"
+    saved.touch()
+    monkeypatch.setattr("swarmbook.agent.datadir._GRASTATE", saved)
+    agent = Agent("galera", A.name)
+    status = [["wsrep_cluster_status", "Disconnected"], ["wsrep_local_state_comment", state], ["read_only", "1"]]
+    statements_of(agent, monkeypatch, status)
+    agent._step()
+    assert saved.exists() is kept
+
+
 @pytest.mark.parametrize(
     ("writer", "synced", "others_read", "code"),
     [(B, True, False, 200), (B, False, False, 404), (A, True, True, 503), (A, True, False, 200)],

@@ -15,7 +15,7 @@ import pytest
 
 from swarmbook.agent import bootstrap, datadir, paths, peers, settings, supervisor
 from swarmbook.agent.history import NO_POSITION, DatadirCondition, DatadirState, Position
-from swarmbook.agent.processes import StartFailed, StopRequested
+from swarmbook.agent.processes import ServerExited, StartFailed, StopRequested
 from swarmbook.agent.startup import Report, State
 from tests.unit.power_cuts import Disk, restore
 
@@ -205,6 +205,29 @@ def test_an_incomplete_state_transfer_is_never_treated_as_valid_data(member):
     for _ in member.power_cuts(serving()):
         report = member.boot()
         assert (report.condition, report.position, datadir.has_data()) == ("none", f"{OLD}:9", False)
+
+
+def test_the_process_id_of_an_interrupted_state_transfer_is_removed(member):
+    member.write({**data(9), "data/wsrep_sst.pid": "57"})
+    member.boot(serving())
+    assert not (member.root / "data/wsrep_sst.pid").exists()
+
+
+@pytest.mark.parametrize(
+    ("full", "others", "condition"), [(True, [serving()], "unsafe"), (True, [], "sound"), (False, [serving()], "sound")]
+)
+def test_data_is_replaced_after_a_crash_on_a_full_disk_if_other_members_serve(
+    member, monkeypatch, full, others, condition
+):
+    def crash(_):
+        raise ServerExited
+
+    member.write(data(9))
+    with monkeypatch.context() as patch, pytest.raises(ServerExited):
+        patch.setattr(supervisor, "_disk_is_full", lambda: full)
+        patch.setattr(member, "sleep", crash)
+        member.boot(*others)
+    assert member.boot().condition == condition
 
 
 @pytest.mark.parametrize("option", ["", "new-history"])
