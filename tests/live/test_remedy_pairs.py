@@ -8,11 +8,19 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from . import events
+from .conftest import until
 from .test_endpoint import NODES, writer
 from .test_stalls import FOLDER, lab  # noqa: F401
+from .writer import connect
 
 pytestmark = pytest.mark.long
 SWITCH = f"{FOLDER}/test-without-remedies"
+
+
+def has_final_timeouts(cluster, node):
+    with connect(cluster, node) as connection:
+        ((options,),) = events.rows(connection, "SELECT @@wsrep_provider_options")
+    return "evs.suspect_timeout = PT2S" in options
 
 
 def run_pair(cluster, seed, *, writes, remedies):
@@ -22,6 +30,8 @@ def run_pair(cluster, seed, *, writes, remedies):
     by_role = [current, *(node for node in NODES if node != current)]
     pair = list(zip(rng.choices(events.EVENTS, k=2), rng.sample(by_role, 2)))
     events.prepare(cluster)
+    # Failure detection is slower after a membership change, which would favour the second run of a pair.
+    until(lambda: all(has_final_timeouts(cluster, node) for node in NODES), pause=1)
     if not remedies:
         for node in NODES:
             cluster.machine(node).sh(f"touch {SWITCH}")
