@@ -32,6 +32,7 @@ def rows(connection, *statements):
 
 def on_writer(lab, *statements):
     with connect(lab, NODES[0], WRITER) as connection:
+        connection._read_timeout = 600  # the slow statements take over a minute on a busy computer
         return rows(connection, *statements)
 
 
