@@ -59,8 +59,8 @@ PYTEST := SWARMBOOK_NO_SKIPS=1 $(BIN)/pytest
 TEXT_TESTS := $(patsubst %,tests/unit/project/test_%.py,devcontainer layers manual next_commands packaging printed_commands)
 
 .PHONY: test
-test: $(DEV) ## run the quick unit tests and build a temporary lab cluster; skips what this computer cannot run
-	@$(BIN)/pytest -n $(WORKERS) --dist loadfile --no-loadscope-reorder -m 'not (long or slow)' $(addprefix --ignore=,$(TEXT_TESTS)) \
+test: $(DEV) ## run the quick unit tests and build a temporary lab cluster; skips what this computer cannot run (WITH_SLOW=1 adds test-slow)
+	@$(BIN)/pytest -n $(WORKERS) --dist loadfile --no-loadscope-reorder -m 'not long$(if $(WITH_SLOW),, and not slow)' $(addprefix --ignore=,$(TEXT_TESTS)) \
 		tests/live/test_main_job.py tests/runbook tests/unit
 
 .PHONY: test-slow
@@ -112,7 +112,7 @@ test-user: $(DEV) ## test an ordinary user's setup: a proxy, the containerd imag
 	@$(PYTEST) tests/live/test_ordinary_user.py --durations=0
 
 .PHONY: test-all
-test-all: test-programs test test-slow test-live test-long test-systems test-vm test-user ## run all tests
+test-all: test-programs test test-slow test-macos test-live test-long test-systems test-vm test-user ## run all tests
 
 TESTS := -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests
 
@@ -181,13 +181,14 @@ NEEDS_backup := restic
 NEEDS_size := restic
 NEEDS_rounds := restic rclone
 NEEDS_sizing := sysbench
+NEEDS_stock := sysbench
 # Each of these variables becomes the option of the same name.
 BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB SCALE TRANSACTIONS HOSTS FAULTS,$(if $($(each)),$(call option,$(each)) $($(each)))) \
 	$(foreach each,PROFILE FLOOR KEEP ALTERNATE,$(if $($(each)),$(call option,$(each))))
 option = --$(shell echo $(1) | tr A-Z a-z)
 
 .PHONY: bench
-bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, rounds, size, sizing, transfers, plugins, schema, notebook, steps, tables, history, hosts, ratio or first_hour; see docs/performance.md)
+bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, backup, rounds, size, sizing, stock, transfers, plugins, schema, notebook, steps, tables, history, hosts, ratio or first_hour; see docs/performance.md)
 	@tools/needs.sh $(BENCH_NEEDS)
 	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
 

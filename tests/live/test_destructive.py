@@ -108,7 +108,7 @@ def test_a_replacement_node_receives_all_rows(lab):
     until(lambda: ask(lab, "x1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "1")
     lab.book("replace", "x2").expect(2, "CANCEL")
     assert lab.machine("x2").inspect()["Id"] == before["x2"]
-    with written(lab, NODES, ["x1"], pause=0.05):
+    with written(lab, NODES, ["x1"], pause=0.25):
         lab.book("replace", "x2", "--yes").expect(0)
     assert [lab.machine(node).inspect()["Id"] == before[node] for node in NODES] == [True, False]
     assert stored_ids(lab, "x2") == [1, 2]
@@ -117,7 +117,7 @@ def test_a_replacement_node_receives_all_rows(lab):
 def test_removing_a_node_deletes_its_disk_and_keeps_every_commit(lab):
     lab.book("scale", nodes=["x1"]).expect(2, "CANCEL")
     assert lab.machine("x2").exists
-    with written(lab, ["x1"], ["x1"], pause=0.05):
+    with written(lab, ["x1"], ["x1"], pause=0.25):
         lab.book("scale", "--yes", nodes=["x1"]).expect(0)
     lab.params["nodes"] = ["x1"]
     assert [name for name in lab.leftovers() if "-x2" in name] == []

@@ -64,7 +64,7 @@ def writer(lab: Lab) -> str:
         fenced = [node for node, output in statuses.items() if output["read_only"]]
         return found[0] if len(found) == 1 and len(fenced) == len(NODES) - 1 else ""
 
-    return str(until(settled, pause=0.3, why=lambda: str({node: agent_status(lab, node) for node in NODES})))
+    return str(until(settled, pause=1, why=lambda: str({node: agent_status(lab, node) for node in NODES})))
 
 
 def connect(lab: Lab, node: str, port: int) -> Any:

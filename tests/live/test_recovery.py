@@ -49,9 +49,17 @@ def power_cut(lab: Lab, nodes: Sequence[str]) -> None:
         lab.docker.api.kill(lab.machine(node).inspect()["Id"])
 
 
+def all_accept_logins(lab: Lab) -> bool:
+    try:
+        return all(ask(lab, node, "SELECT 1") for node in lab.params["nodes"])
+    except (pymysql.MySQLError, OSError):
+        return False
+
+
 def wait_until_all_serve(lab: Lab) -> None:
+    # Try the logins first, because polling `swarmbook status` takes a core away from the members.
     until(
-        lambda: set(states(lab).values()) == {"Synced, Primary"},
+        lambda: all_accept_logins(lab) and set(states(lab).values()) == {"Synced, Primary"},
         timeout=RESUME_TIMEOUT_S,
         pause=2,
         why=lambda: f"not all serve: {states(lab)}",
@@ -255,7 +263,7 @@ def wait_for_log(lab: Lab, text: str, *nodes: str) -> None:
     until(
         lambda: any(text in lab.machine(node).try_sh(log)[1] for node in nodes),
         timeout=RESUME_TIMEOUT_S,
-        pause=0.5,
+        pause=2,
         why=lambda: lab.machine(nodes[0]).try_sh(f"{log} | tail")[1],
     )
 
@@ -264,7 +272,7 @@ def stage_staggered_outage(lab: Lab) -> None:
     """Cut r1's power. Once the other members have formed a primary component without r1, cut their power too."""
     power_cut(lab, ["r1"])
     view = f"grep -c ^member: {DATA}/gvwstate.dat"
-    until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")))
+    until(lambda: all(lab.machine(node).sh(view) == "2" for node in ("r2", "r3")), pause=0.5)
     power_cut(lab, ["r2", "r3"])
     start(lab, "r2", "r3")
     for node in ("r2", "r3"):

@@ -11,7 +11,7 @@ def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path)
     first_run = lab.runs[-1]
     ask(lab, "u1", "CREATE TABLE kept (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_2")
     images = {node: member_image(lab, node) for node in NODES}
-    with written(lab, NODES, NODES, pause=0.05):
+    with written(lab, NODES, NODES, pause=0.25):
         lab.book("run").expect(0)
     for node in NODES:
         assert member_image(lab, node) not in ("", images[node])
