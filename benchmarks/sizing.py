@@ -64,7 +64,7 @@ def measurement_order(repeat: int) -> list[str]:
     return [name for turn in range(repeat) for name in (PROFILE, TUNED)[:: -1 if turn % 2 else 1]]
 
 
-def _write_client_files(lab: Lab) -> None:
+def write_client_files(lab: Lab) -> None:
     """Write sysbench's options and TLS files. sysbench requires a client certificate, under these file names."""
     with Book("", load_params(lab.params)) as book:
         login, authority = login_of(book), book.authority(Purpose.DATABASE)
@@ -117,7 +117,7 @@ def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[st
     profile["lab_disk_gb"] = 20 + math.ceil(5 * gb)
     configurations = {PROFILE: profile, TUNED: profile | tuned_settings(gb)}
     _configure(lab, profile)
-    _write_client_files(lab)
+    write_client_files(lab)
     rows = round(gb * 1e9 / _ROW_BYTES / _TABLES)
     sysbench(lab.home, rows, "prepare", f"--threads={_TABLES}")
     results: dict[str, dict[str, Any]] = {name: {"transactions": []} for name in configurations}
