@@ -1,0 +1,89 @@
+"""The manual's emergency procedures work as written. test_takeover.py follows the procedure for a standby."""
+
+import shutil
+import time
+
+import pytest
+
+from .pages import commands_of, type_commands
+from .test_endpoint import NODES, WRITER, container, writer
+from .test_stalls import FOLDER, ONLY_HERE, app, lab, reader, rejoining, root  # noqa: F401
+from .writer import ask
+
+pytestmark = pytest.mark.long
+SET_ASIDE = "Recover transactions from a `forked-TIME` directory"
+
+
+@pytest.fixture
+def cluster(lab):  # noqa: F811
+    app(lab, "CREATE OR REPLACE TABLE kept (id INT PRIMARY KEY, v TEXT)")
+    return lab
+
+
+def recover_set_aside_data(cluster, node, changes=()):
+    """Follow the page on a node, and return the contents of last.txt and only-forked.sql."""
+    machine = cluster.machine(node)
+    names = {
+        "sw3": node,
+        "sw1": node,
+        "forked-20261226T102000Z": machine.sh(f"cd {FOLDER} && ls -d forked-*"),
+        "2026-12-26 10:10:00": time.strftime("%F %T", time.gmtime(time.time() - 900)),
+        "2026-12-26 10:15:00": time.strftime("%F %T", time.gmtime()),
+        **dict(changes),
+    }
+    machine.sh("\n".join(["set -ex; cd /root", *commands_of("divergence.md", SET_ASIDE, names)]))
+    return machine.sh("cat /root/last.txt"), machine.sh("cat /root/only-forked.sql")
+
+
+def test_a_commit_that_the_other_members_rejected_is_recovered(cluster):
+    node = writer(cluster)
+    root(cluster, node, f"{ONLY_HERE} INSERT INTO kept VALUES (1, '')")
+    with rejoining(cluster, node):
+        app(cluster, "UPDATE kept SET v = 'acknowledged'")
+    assert app(cluster, "SELECT * FROM kept") == []
+    log, rows = recover_set_aside_data(cluster, node)
+    assert "@2='acknowledged'" in log
+    app(cluster, rows)
+    assert app(cluster, "SELECT * FROM kept") == [(1, "acknowledged")]
+    cluster.book("verify").expect(0)
+
+
+def test_the_commits_of_a_member_with_a_damaged_redo_log_are_listed(cluster):
+    app(cluster, "INSERT INTO kept VALUES (1, 'before the damage')")
+    node = reader(cluster)
+    with rejoining(cluster, node):
+        damage = f"dd if=/dev/urandom of={FOLDER}/data/ib_logfile0 bs=4096 count=1 conv=notrunc"
+        cluster.machine(node).sh(f"{damage} && docker kill {container(cluster, node)}")
+    forced = {"--skip-grant-tables": "--skip-grant-tables --innodb-force-recovery=6"}
+    log, _ = recover_set_aside_data(cluster, node, forced)
+    assert "@2='before the damage'" in log
+
+
+def test_a_restore_is_undone(cluster):
+    cluster.book("backup").expect(0)
+    app(cluster, "INSERT INTO kept VALUES (1, 'after the backup')")
+    cluster.book("restore", "--yes").expect(0)
+    writer(cluster)
+    app(cluster, "INSERT INTO kept VALUES (2, 'after the restore')")
+    assert app(cluster, "SELECT id FROM kept") == [(2,)]
+    names = dict(zip(["sw1", "sw2", "sw3"], NODES))
+    type_commands(cluster, commands_of("backup.md", "Undo a full restore", names))
+    for node in NODES:
+        assert root(cluster, node, "SELECT id FROM kept") == "1"
+        cluster.machine(node).sh(f"grep -q 'after the restore' {FOLDER}/replaced-2/app/kept.ibd")
+
+
+def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_computer(cluster, make_lab):
+    new = make_lab(NODES)
+    for folder in new.home.iterdir():
+        shutil.rmtree(folder)
+    new.call(["sh", "-c", "mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519"]).expect(0)
+    cluster.book("backup").expect(0)
+    app(cluster, "INSERT INTO kept VALUES (7, 'archived')")
+    cluster.book("archive").expect(0)
+    cluster.book("export-kit", "--to", f"{new.home}/.ssh/id_ed25519.pub", "--out", f"{new.home}/prod.kit").expect(0)
+    cluster.book("cancel", "--yes").expect(0)
+    copy = shutil.move(cluster.home / "backups" / cluster.name, new.home / "copy")
+    names = {"--as prod2": f"--as {new.name} --yes -p backup_repository={copy}", "prod2": new.name}
+    type_commands(new, commands_of("disaster-recovery.md", "Rebuild a lost cluster", names), HOME=str(new.home))
+    assert ask(new, NODES[0], "SELECT id FROM kept", at=WRITER) == [(7,)]
