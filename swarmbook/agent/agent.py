@@ -31,10 +31,10 @@ from swarmbook.agent.clock import ClockCheck
 from swarmbook.agent.election import OFFERED, Action, Decision, ElectionRow, ElectionState, MemberId, decide
 from swarmbook.agent.election_sql import ElectionClient, Poll
 from swarmbook.agent.eviction import Eviction, signal_server
-from swarmbook.agent.evs_control import TimeoutControl
+from swarmbook.agent.evs_control import TimeoutControl, saved_view_version
 from swarmbook.agent.fence import FenceBlocked, end_lock_holders, fence, read_lock_holders
 from swarmbook.agent.log import log
-from swarmbook.agent.paths import DATA, SAVED_VIEW, SERVER_STATUS
+from swarmbook.agent.paths import DATA, SERVER_STATUS
 from swarmbook.agent.peers import PORT
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, POLL_INTERVAL_S, PollInterval
 from swarmbook.agent.publisher import Publisher
@@ -89,7 +89,7 @@ class Agent:
             started = time.monotonic()
             answered = True
             listening = True
-            view = _view_version()
+            view = saved_view_version()
             if self.stop.is_set() and not self._memory.stopping:
                 self._memory = replace(self._memory, stopping=True)
                 deadline = started + 10
@@ -127,7 +127,7 @@ class Agent:
             time.sleep(POLL_INTERVAL_S)
             if (
                 self._timeouts.link_closed()
-                or view != _view_version()
+                or view != saved_view_version()
                 or (status.writer == 200 and not self._election.is_still_writer(status.term))
             ):
                 self.publisher.wake()
@@ -309,14 +309,6 @@ class Agent:
         if text != self._last_logged:
             self._last_logged = text
             log(text)
-
-
-def _view_version() -> tuple[int, int] | None:
-    """Return a value that changes whenever Galera installs a primary view."""
-    with contextlib.suppress(OSError):
-        stat = SAVED_VIEW.stat()
-        return stat.st_ino, stat.st_mtime_ns
-    return None
 
 
 def _exit_on_thread_error(failure: threading.ExceptHookArgs) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 
 from swarmbook.agent.client import Client
@@ -15,7 +16,16 @@ from swarmbook.agent.evs_timeouts import (
 )
 from swarmbook.agent.links import Links
 from swarmbook.agent.log import log
+from swarmbook.agent.paths import SAVED_VIEW
 from swarmbook.agent.peers import is_synced
+
+
+def saved_view_version() -> tuple[int, int] | None:
+    """Return a value that changes whenever Galera installs a primary view."""
+    with contextlib.suppress(OSError):
+        stat = SAVED_VIEW.stat()
+        return stat.st_ino, stat.st_mtime_ns
+    return None
 
 
 class TimeoutControl:
@@ -35,9 +45,12 @@ class TimeoutControl:
         """Apply the timeouts that the policy calls for, if they have changed."""
         now = time.monotonic()
         self._peers = poll.peers
+        # A desync alone changes nothing for the other members, and unequal timeouts can split the whole group.
+        stays_short = poll.donor and self._policy.is_short
         timeouts = self._policy.next_timeouts(
-            poll.view_id,
-            synced=poll.primary and poll.synced,
+            # A lock delays the server's view, but not the saved view, which changes on all members at once.
+            str(saved_view_version() or poll.view_id),
+            synced=poll.primary and (poll.synced or stays_short),
             now=now,
             members=len(poll.view),
             broken=self._links.any_closed(self._peers),

@@ -92,6 +92,26 @@ def test_evs_timeouts_are_not_shortened_during_a_membership_change(monkeypatch):
     assert short == [False, False, True]
 
 
+def test_a_desynced_member_keeps_the_short_timeouts_until_the_membership_changes(monkeypatch, tmp_path):
+    subject = agent()
+    now = 0.0
+    saved_view = tmp_path / "gvwstate.dat"
+    monkeypatch.setattr("time.monotonic", lambda: now)
+    monkeypatch.setattr("swarmbook.agent.evs_control.is_synced", lambda _: True)
+    monkeypatch.setattr("swarmbook.agent.evs_control.SAVED_VIEW", saved_view)
+    monkeypatch.setattr(subject._server, "query", lambda *_: [])
+
+    def is_short_after_a_while(*, synced):
+        nonlocal now
+        now += GROUP_STABLE_AFTER_S + 1
+        subject._timeouts.update(poll(synced=synced))
+        return subject._timeouts._policy.is_short
+
+    assert [is_short_after_a_while(synced=synced) for synced in (True, True, False)] == [False, True, True]
+    saved_view.touch()
+    assert [is_short_after_a_while(synced=False) for _ in range(2)] == [False, False]
+
+
 def test_a_health_check_that_names_another_cluster_returns_503() -> None:
     """A member of another cluster may inherit an address that the first cluster's HAProxy still checks."""
     subject = agent().publisher
