@@ -168,7 +168,12 @@ class Observer:
     def lost_commits(self):
         lost = set()
         for node in NODES:
-            with connect(self.lab, node) as connection:
-                kept = rows(connection, "SET wsrep_sync_wait = 1", "SELECT id FROM numbers")
-            lost |= self.acknowledged - {number for (number,) in kept}
+            # A member that was paused may only now notice its eviction.
+            until(lambda node=node: self._stored_numbers(node) is not None, pause=1)
+            lost |= self.acknowledged - self._stored_numbers(node)
         return lost
+
+    def _stored_numbers(self, node):
+        with contextlib.suppress(pymysql.OperationalError), connect(self.lab, node) as connection:
+            return {number for (number,) in rows(connection, "SET wsrep_sync_wait = 1", "SELECT id FROM numbers")}
+        return None
