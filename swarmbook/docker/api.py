@@ -111,8 +111,9 @@ class Engine:
 
     # -- the engine --------------------------------------------------------------------------------------------
 
+    @property
     def is_remote(self) -> bool:
-        """Tell whether the client connects to another computer, through ``DOCKER_HOST`` or a Docker context."""
+        """Whether the client connects to another computer, through ``DOCKER_HOST`` or a Docker context."""
         api = self.client.api
         url = api.base_url
         # For SSH, the SDK's URL is a placeholder. For a Unix socket, the URL's host is localhost.

@@ -206,7 +206,7 @@ def stop_own_engine(timeout_s: float = 30) -> bool:
     if not _PID_FILE.exists() or engine is None:
         return False
     # A Docker context can also select a different engine.
-    if engine.is_remote() or Containers(engine).any_running():
+    if engine.is_remote or Containers(engine).any_running():
         return False
     pid = int(_PID_FILE.read_text())
     if Path(f"/proc/{pid}/comm").exists() and Path(f"/proc/{pid}/comm").read_text().strip() == "dockerd":

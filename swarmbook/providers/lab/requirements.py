@@ -112,7 +112,7 @@ def find_lab_problem(*, second_disk: bool = False) -> tuple[str, str] | None:
     if engine is None:
         return _find_problem(None, is_remote=False, second_disk=second_disk)
     with closing(engine):
-        return _find_problem(engine.info(), is_remote=engine.is_remote(), second_disk=second_disk)
+        return _find_problem(engine.info(), is_remote=engine.is_remote, second_disk=second_disk)
 
 
 def _find_problem(info: Info | None, *, is_remote: bool, second_disk: bool) -> tuple[str, str] | None:

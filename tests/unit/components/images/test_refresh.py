@@ -115,6 +115,7 @@ def test_a_rebuild_pulls_the_base_once_and_uses_no_cache(monkeypatch: pytest.Mon
 
     monkeypatch.setattr(images, "_with_trusted_cas", lambda _, base, *__: base)
     monkeypatch.setattr(images, "find_base", base)
+    monkeypatch.setattr(images, "proxy_arguments", dict)
     monkeypatch.setattr(images, "build_image", build)
     monkeypatch.setattr(images, "read_contents", lambda engine, tag: "-")
     for name in ("tag_image", "untag_image"):

@@ -21,7 +21,7 @@ DOCKER_DEFAULT = 0xA80425FB
 
 def running(*security):
     info = Info.from_json({"KernelVersion": platform.release(), "OSType": "linux", "SecurityOptions": security})
-    return Mock(info=lambda: info, is_remote=lambda: False)
+    return Mock(info=lambda: info, is_remote=False)
 
 
 @pytest.fixture
