@@ -15,11 +15,12 @@ _SERVER_PORT = 13306
 _INSTALL_TIMEOUT_S = 900
 
 # The data is on the same disk as the members' data, and also without copy-on-write.
+# The default state transfer needs stunnel for TLS.
 _INSTALL = sh("""set -e
 mkdir /var/lib/docker/stock /var/lib/mysql
 chattr +C /var/lib/docker/stock || true
 mount --bind /var/lib/docker/stock /var/lib/mysql
-apt-get install -qy --no-install-recommends mariadb-server haproxy
+apt-get install -qy --no-install-recommends mariadb-server stunnel4 haproxy
 systemctl stop mariadb haproxy""")
 
 _SERVER_CONFIG = """[mariadbd]
