@@ -135,7 +135,8 @@ class CertificateAuthority:
 
     def _load(self) -> None:
         state = json.loads((self.folder / _STATE_FILE).read_text(encoding="utf-8"))
-        self._issuing, self._trusted = int(state["issuing"]), [int(number) for number in state["trusted"]]
+        self._issuing = int(state["issuing"])
+        self._trusted = [int(number) for number in state["trusted"]]
         loaded = serialization.load_pem_private_key(
             (self.folder / f"ca-{self._issuing}.key").read_bytes(), password=None
         )

@@ -27,7 +27,8 @@ class raises:
     value: SwarmbookError
 
     def __init__(self, code: Code, *names: str) -> None:
-        self._code, self._names = code, names
+        self._code = code
+        self._names = names
 
     def __enter__(self) -> raises:
         return self

@@ -59,7 +59,8 @@ def users_of(params: Params) -> dict[str, str]:
 
 def read_declarations(book: Book, catalog: Catalog) -> Declarations:
     """Read the declarations, and hash the passwords."""
-    params, plugin = book.params, book.params.mariadb_password_plugin
+    params = book.params
+    plugin = params.mariadb_password_plugin
     # `standby_of` stays set after a takeover, so it cannot show whether this cluster was promoted. Use the source that
     # the database records instead. A record that names this cluster itself does not count: it came from the source's
     # backup, so this cluster is a newly restored standby.
@@ -92,7 +93,14 @@ def read_declarations(book: Book, catalog: Catalog) -> Declarations:
         narrowed = None if params.mariadb_grants else _remaining_privileges(params.mariadb_user, database, catalog)
         grants[params.mariadb_user].setdefault(database, frozenset({ALL_PRIVILEGES}) if narrowed is None else narrowed)
     databases = tuple(dict.fromkeys(map(stored_name, databases_of(params))))
-    return Declarations(databases, logins, grants, params.mariadb_user, params.mariadb_admin, standby)
+    return Declarations(
+        databases=databases,
+        logins=logins,
+        grants=grants,
+        application=params.mariadb_user,
+        admin=params.mariadb_admin,
+        standby=standby,
+    )
 
 
 def _remaining_privileges(user: str, database: str, catalog: Catalog) -> frozenset[str] | None:
@@ -158,7 +166,8 @@ def _plan_grants(user: str, declared: Declarations, catalog: Catalog) -> list[Ch
     changes = [_change(Action.RESET_GRANTS, user, *other)] if other else []
     actual = {} if other else actual
     for database in sorted({*declared.grants[user], *actual}):
-        expected, current = declared.grants[user].get(database, frozenset()), actual.get(database, frozenset())
+        expected = declared.grants[user].get(database, frozenset())
+        current = actual.get(database, frozenset())
         # Accept any superset of PRIVILEGES as ALL PRIVILEGES, because later MariaDB series add privileges.
         if ALL_PRIVILEGES in expected:
             current = expected if current >= PRIVILEGES else frozenset()

@@ -29,7 +29,8 @@ from swarmbook.ssh.probe import Facts, Probe, address, line
 from swarmbook.state.pki import Purpose, issue_operator_certificate
 
 #: The account that swarmbook uses for verification, and the only schema that it may write to.
-VERIFIER, VERIFY_SCHEMA = "swarmbook", "swarmbook_verify"
+VERIFIER = "swarmbook"
+VERIFY_SCHEMA = "swarmbook_verify"
 
 
 @contextlib.contextmanager
@@ -125,7 +126,8 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
         OutOfOrder: The swarm has no such service.
         WorldError: The container is not running, or the swarm has no leader.
     """
-    host, phase = book.fleet[name], PhaseId.ENDPOINT if endpoint else PhaseId.GALERA
+    host = book.fleet[name]
+    phase = PhaseId.ENDPOINT if endpoint else PhaseId.GALERA
     service = endpoint_service(book.params, endpoint) if endpoint else service_name(book.params, name)
     container = ask_cached(book, host, container_address_probe(service))
     # Scaling a service to zero removes its container, so only a manager can tell whether the service exists.

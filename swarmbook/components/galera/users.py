@@ -22,7 +22,8 @@ from swarmbook.params.kinds import USER_PATTERN
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
 
-ED25519, NATIVE = "ed25519", "mysql_native_password"
+ED25519 = "ed25519"
+NATIVE = "mysql_native_password"
 #: The ssl_type of an account that requires a specific certificate subject. 0 means that TLS is optional.
 _SSL_TYPE_SUBJECT = 3
 #: MariaDB's placeholder hash, which matches no password.

@@ -90,9 +90,17 @@ def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[Serv
     image = deployed_image(book, "galera")
     folder = f"{data_folder(book.params)}/{_FOLDER}"
     try:
-        fetch(book, repository_of(book), node, snapshot, image, _CONTAINER, folder)
+        fetch(book, repository_of(book), node, snapshot=snapshot, image=image, name=_CONTAINER, folder=folder)
         # Put temporary files on the disk. /tmp is in memory, and may be too small for sorting an index.
-        start_server(book, host, _CONTAINER, image, folder, ["--tmpdir=/restore"], "swarmbook backup PARAMS --verify")
+        start_server(
+            book,
+            host,
+            name=_CONTAINER,
+            image=image,
+            folder=folder,
+            options=["--tmpdir=/restore"],
+            next="swarmbook backup PARAMS --verify",
+        )
         command = ["docker", "exec", "-i", _CONTAINER, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
         with connect_through_pipe(host, command, "the restored backup", book.params.backup_timeout, "mysql") as server:
             yield server

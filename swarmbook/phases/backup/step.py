@@ -140,7 +140,8 @@ class TakeBackup(Step[RepositoryState, Params]):
         return 1
 
     def observe(self, book: Book) -> RepositoryState:
-        params, existing = book.params, contents_of(book, required=book.params.backup_maintain)
+        params = book.params
+        existing = contents_of(book, required=params.backup_maintain)
         contents = existing or Contents()
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = RepositoryState(
@@ -306,7 +307,8 @@ def command(container: str, folder: str) -> Script:
 def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
     """Stream a backup into a new snapshot, and then store its completion marker."""
     params = book.params
-    member, token = member_name(params, node), secrets.token_hex(8)
+    member = member_name(params, node)
+    token = secrets.token_hex(8)
     template = Snapshot(
         "", datetime.now(timezone.utc), book.cluster.name, params.mariadb_cluster_name, member, token=token
     )

@@ -76,7 +76,8 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
     def observe(self, book: Book) -> Logins:
         names = [*_account_names(book.params), *_RETIRED_ACCOUNTS]
         for node in book.ready(book.params.members()):
-            host, service = book.fleet[node], service_name(book.params, node)
+            host = book.fleet[node]
+            service = service_name(book.params, node)
             logins = host.ask(logins_probe(service, names, _admin_subject_prefix(book.params)))
             if logins is not None and (catalog := host.ask(catalog_probe(service, list(users_of(book.params))))):
                 return replace(logins, node=node, catalog=catalog)

@@ -75,12 +75,12 @@ class RestoreCopy(Step[_CopyState, Params]):
         comment = next(iter(book.sql(query, [_target_database(params)], member=node).text), None)
         replay_plan = state.replay_plan if isinstance(state.replay_plan, RestorePlan) else None
         return _CopyState(
-            node,
-            agents[node].container,
-            book.fleet[node].ask(data_directory_probe(params, node)).free,
-            snapshot,
-            replay_plan,
-            comment,
+            node=node,
+            container=agents[node].container,
+            free=book.fleet[node].ask(data_directory_probe(params, node)).free,
+            snapshot=snapshot,
+            replay_plan=replay_plan,
+            comment=comment,
         )
 
     def plan(self, wanted: Params, seen: _CopyState) -> list[Change]:
@@ -99,19 +99,27 @@ class RestoreCopy(Step[_CopyState, Params]):
         return [Change(seen.node, Action.RESTORE_COPY, (wanted.restore_only, _target_database(wanted), source))]
 
     def apply(self, book: Book, wanted: Params, seen: _CopyState, changes: list[Change]) -> None:
-        host, restic = book.fleet[seen.node], repository_of(book)
-        image, folder = deployed_image(book, "galera"), f"{data_folder(wanted)}/copy"
+        host = book.fleet[seen.node]
+        restic = repository_of(book)
+        image = deployed_image(book, "galera")
+        folder = f"{data_folder(wanted)}/copy"
         with Todo(changes) as todo:
             todo.take(Action.RESTORE_COPY)
             try:
-                fetch(book, restic, seen.node, seen.snapshot, image, _CONTAINER, folder)
+                fetch(book, restic, seen.node, snapshot=seen.snapshot, image=image, name=_CONTAINER, folder=folder)
                 if seen.replay_plan:
-                    replay(book, restic, seen.node, seen.replay_plan, image, _CONTAINER, folder)
+                    replay(book, restic, seen.node, plan=seen.replay_plan, image=image, name=_CONTAINER, folder=folder)
                 # This server needs a different container name, because the replay's container is still being removed in
                 # the background.
                 options = ["--tmpdir=/tmp", "--max-allowed-packet=1G"]
                 start_server(
-                    book, host, f"{_CONTAINER}-source", image, folder, options, "swarmbook backup PARAMS --verify"
+                    book,
+                    host,
+                    name=f"{_CONTAINER}-source",
+                    image=image,
+                    folder=folder,
+                    options=options,
+                    next="swarmbook backup PARAMS --verify",
                 )
                 _load(host, wanted, seen)
             finally:

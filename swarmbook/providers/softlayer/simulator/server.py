@@ -205,15 +205,17 @@ def _from_rest(path: str, query: str, body: bytes, authorization: str) -> Call:
     id = parts[1] if len(parts) == 3 else None
     options = {key: values[0] for key, values in parse_qs(query).items()}
     offset, _, limit = options.get("resultLimit", "0,0").partition(",")
+    username, api_key = _parse_basic_auth(authorization)
     return Call(
-        f"{service.removeprefix(_PREFIX)}::{method}",
-        _parse_id(id),
-        tuple(json.loads(body)["parameters"]) if body.strip() else (),
-        options.get("objectMask", ""),
-        json.loads(options["objectFilter"]) if "objectFilter" in options else {},
-        int(limit or 0),
-        int(offset or 0),
-        *_parse_basic_auth(authorization),
+        name=f"{service.removeprefix(_PREFIX)}::{method}",
+        id=_parse_id(id),
+        args=tuple(json.loads(body)["parameters"]) if body.strip() else (),
+        mask=options.get("objectMask", ""),
+        filter=json.loads(options["objectFilter"]) if "objectFilter" in options else {},
+        limit=int(limit or 0),
+        offset=int(offset or 0),
+        username=username,
+        api_key=api_key,
     )
 
 
