@@ -563,7 +563,9 @@ def test_a_removed_administrator_cannot_log_in(lab: Lab) -> None:
 def test_papermill_runs_a_notebook(lab: Lab) -> None:
     lab.ensure_built()
     out = lab.home / "out.ipynb"
-    lab.call([*program("papermill"), "notebooks/05_verify_swarm.ipynb", str(out), "-f", lab.file()]).expect(0)
+    done = lab.call([*program("papermill"), "notebooks/05_verify_swarm.ipynb", str(out), "-f", lab.file()])
+    # Do not use expect(), because ipykernel can print a traceback if its sockets close during the shutdown request.
+    assert done.code == 0, done
     cells = code_cells(out)
     assert {cell.metadata.papermill.status for cell in cells} == {"completed"}
     found = list(steps(out))
