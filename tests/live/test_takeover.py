@@ -1,11 +1,13 @@
-"""A standby takes over from its source, on two single-node clusters. test_standby.py has the longer cases."""
+"""A standby takes over from its source, on two small clusters. test_standby.py has the longer cases."""
 
 import pytest
+
+from swarmbook.model.gtids import highest_seqno
 
 from .conftest import until
 from .pages import commands_of, type_commands
 from .test_standby import LabPair, rows, takes_writes, write
-from .writer import SQL
+from .writer import SQL, ask
 
 
 @pytest.fixture
@@ -17,7 +19,7 @@ def both(make_lab, request):
         "mariadb_binlog_days": 1,
         "with_endpoint": True,
     }
-    source = make_lab(["o1"], **common)
+    source = make_lab(getattr(request, "param", ["o1"]), **common)
     standby = make_lab(
         ["s1"],
         beside=source,
@@ -52,14 +54,35 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
     assert (rows(source, ["o1"]), rows(standby, ["s1"])) == ([[1, 2]], [[1, 2, 3]])
 
 
+def last_snapshot(lab):
+    """Return the ID of the newest snapshot in a cluster's repository."""
+    options = [f"--repo=backups/{lab.name}", f"--password-file={lab.folder}/secrets/backup-password", "--json"]
+    return lab.call(["restic", "snapshots", *options]).expect(0).json[-1]["short_id"]
+
+
+def own_number(lab):
+    """Return the number of the last transaction in the cluster's own GTID domain."""
+    node = lab.params["nodes"][0]
+    ((domain, gtids),) = ask(lab, node, "SELECT @@wsrep_gtid_domain_id, @@gtid_binlog_pos")
+    return highest_seqno(gtids, domain)
+
+
 @pytest.mark.long
+@pytest.mark.timeout(2400)
+@pytest.mark.parametrize("both", [["o1", "o2"]], indirect=True, ids=["two members"])
 def test_the_manual_makes_a_lost_source_the_standby(both):
     near = both.first
     far = both.second
-    near.machine("o1").stop()
+    write(near, "BEGIN NOT ATOMIC FOR i IN 1..500 DO UPDATE kept SET number = -number; END FOR; END")
+    write(near, "CREATE TABLE arrived (id INT PRIMARY KEY)")
+    until(lambda: ask(far, "s1", "SHOW TABLES LIKE 'arrived'"), pause=1)
+    number_before_the_loss = own_number(near)
+    for node in near.params["nodes"]:
+        near.machine(node).stop()
     far.book("standby", "--take-over", "lost", "--yes").expect(0)
     write(far, "INSERT INTO kept VALUES (2)")
-    near.machine("o1").start()
+    for node in near.params["nodes"]:
+        near.machine(node).start()
     both.routes()
     until(lambda: near.book("status").code == 0, pause=3)
     write(near, "INSERT INTO kept VALUES (99)")
@@ -73,6 +96,8 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     }
     backup, *repair = commands_of("standby.md", "Make a lost source the standby", names)
     type_commands(near, [backup])
+    snapshot = last_snapshot(near)
+    repair = [block.replace("--snapshot ID", f"--snapshot {snapshot}") for block in repair]
     near.params["standby_of"] = far.file()
     near.file()
     type_commands(near, repair)
@@ -81,7 +106,45 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     assert takes_writes(near) == []
     assert "99" in far.book("sql", "--root", "SELECT number FROM rescue.kept").expect(0).out
 
+    assert own_number(near) < number_before_the_loss, "the restore must have reset the GTIDs"
     names["--take-over switch"] = "--take-over switch --yes"
-    type_commands(near, commands_of("standby.md", "Switch back", names))
-    write(near, "INSERT INTO kept VALUES (4)")
-    until(lambda: rows(far, ["s1"]) == [[1, 2, 3, 4]], timeout=60, pause=1)
+    # The applications write as soon as they have the new address.
+    write_a_row = f"swarmbook sql {near.file()} 'INSERT INTO kept VALUES (4)'"
+    (block,) = commands_of("standby.md", "Switch back", names)
+    type_commands(near, [block.replace("switch --yes", f"switch --yes; {write_a_row}")])
+    write(near, "INSERT INTO kept VALUES (5)")
+    until(lambda: rows(far, ["s1"])[0][-1] == 5, timeout=60, pause=1)
+    assert rows(far, ["s1"]) == [[1, 2, 3, 4, 5]]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(2400)
+def test_a_new_standby_is_an_exact_copy_or_is_refused(both):
+    source = both.first
+    standby = both.second
+
+    def copy_the_source():
+        source.book("backup").expect(0)
+        standby.book("restore", "--of", source.name, "--yes").expect(0)
+
+    write(
+        source,
+        "CREATE TABLE ticks (id SERIAL)",
+        "CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT ticks VALUES ()",
+    )
+    copy_the_source()
+    copied = ask(standby, "s1", "SELECT COUNT(*) FROM ticks")
+    until(lambda: ask(standby, "s1", "SELECT COUNT(*) FROM ticks") != copied, pause=1)
+    standby.book("standby").refused(3, "swarmbook explain standby-not-seeded")
+
+    # A source that was once a standby has such a position. After a restore, its own numbers are lower.
+    ((domain,),) = ask(source, "o1", "SELECT @@wsrep_gtid_domain_id")
+    source.book("sql", "--root", f"SET GLOBAL gtid_slave_pos = '{domain}-{domain}-500000'").expect(0)
+    standby.params["mariadb_settings"] = {"event_scheduler": "OFF"}
+    copy_the_source()
+    assert highest_seqno(ask(standby, "s1", "SELECT @@gtid_slave_pos")[0][0], domain) == 500_000
+    write(source, "INSERT INTO kept VALUES (2)")
+    standby.book("standby").expect(0)
+    write(source, "DROP EVENT tick", "INSERT INTO kept VALUES (3)")
+    until(lambda: rows(standby, ["s1"]) == [[1, 2, 3]], timeout=60, pause=1)
+    assert ask(standby, "s1", "SELECT * FROM ticks") == ask(source, "o1", "SELECT * FROM ticks")
