@@ -1,5 +1,7 @@
 """A standby takes over from its source, on two small clusters. test_standby.py has the longer cases."""
 
+import re
+
 import pytest
 
 from swarmbook.model.gtids import highest_seqno
@@ -55,9 +57,9 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
 
 
 def last_snapshot(lab):
-    """Return the ID of the newest snapshot in a cluster's repository."""
-    options = [f"--repo=backups/{lab.name}", f"--password-file={lab.folder}/secrets/backup-password", "--json"]
-    return lab.call(["restic", "snapshots", *options]).expect(0).json[-1]["short_id"]
+    """Return the backup ID that the report of the last run shows."""
+    report = (lab.runs[-1] / "report.html").read_text()
+    return re.search(f"([0-9a-f]{{8}}) of {lab.name}/galera, ", report)[1]
 
 
 def own_number(lab):

@@ -105,17 +105,25 @@ class ReplicationPair:
         return highest_seqno(self.standby.position, self.source.domain)
 
     def require_same_history(self) -> None:
-        """Raise WorldError if the source has started a new history since replication began."""
+        """Raise WorldError if the source has started a new history, or is behind its standby."""
         row = self.row
         upstream = self.upstream
-        if row is None or not row.enabled or upstream is None or row.source_uuid in ("", upstream.cluster_uuid):
+        if row is None or not row.enabled or upstream is None:
+            return
+        if row.source_uuid not in ("", upstream.cluster_uuid):
+            wanted = f"cluster UUID {row.source_uuid}"
+            seen = f"cluster UUID {upstream.cluster_uuid}"
+        elif self.last_applied_seqno > upstream.last_own_seqno:
+            wanted = f"a source at transaction {self.last_applied_seqno} or later"
+            seen = f"transaction {upstream.last_own_seqno}"
+        else:
             return
         raise WorldError(
             f"{self.source.owner} was restored or discarded commits in a recovery, "
             "so this standby may have transactions that its source lacks",
             where=", ".join(self.standby.members),
-            wanted=f"cluster UUID {row.source_uuid}",
-            seen=f"cluster UUID {upstream.cluster_uuid}",
+            wanted=wanted,
+            seen=seen,
             next=f"save any data that you need from the standby; then: swarmbook backup {shell_quoted(self.source.file)}; "
             f"then: swarmbook restore PARAMS --of {self.source.params.cluster}; then: swarmbook standby PARAMS",
             code=Code.STANDBY_DIVERGED,

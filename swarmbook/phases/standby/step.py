@@ -17,6 +17,7 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
+from swarmbook.phases.standby.numbering import forget_restored_position
 from swarmbook.phases.standby.pair import (
     ClusterState,
     ReplicationPair,
@@ -60,12 +61,19 @@ def start_position(pair: ReplicationPair) -> str:
     if row is not None and row.enabled:
         return row.start_gtids
     origin = max((highest_seqno(member.backup_gtids, domain) for member in pair.standby.members.values()), default=0)
+    advice = (
+        f"swarmbook backup {shell_quoted(pair.source.file)}; "
+        f"then: swarmbook restore PARAMS --of {pair.source.params.cluster}"
+    )
     if row is not None:
         why = f"this cluster was promoted and has since committed its own transactions, up to {pair.standby.last_own_seqno}"
     elif not origin:
         why = "no backup with GTIDs of the source has been restored here"
     elif origin > upstream.last_own_seqno:
         why = f"the backup ends at transaction {origin}, but the source is only at {upstream.last_own_seqno}, so the source was restored after the backup"
+    elif any(member.ran_events for member in pair.standby.members.values()):
+        why = "scheduled events have run here since the restore"
+        advice = f"set event_scheduler: OFF in this cluster's mariadb_settings until it replicates; then: {advice}"
     else:
         return _join_gtids(f"{domain}-{domain}-{origin}", other_domains)
     raise WorldError(
@@ -73,7 +81,7 @@ def start_position(pair: ReplicationPair) -> str:
         where=", ".join(pair.standby.members),
         wanted=f"a backup of {pair.source.owner}, restored here",
         seen=why,
-        next=f"swarmbook backup {shell_quoted(pair.source.file)}; then: swarmbook restore PARAMS --of {pair.source.params.cluster}",
+        next=advice,
         code=Code.STANDBY_NOT_SEEDED,
     )
 
@@ -140,6 +148,8 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
             for change in todo.take(Action.SOURCE_LOGIN):
                 _create_replication_user(book, seen, seen.upstream, name=change.user, subject=wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
+                if seen.row is None:
+                    forget_restored_position(book, seen, start_position(seen))
                 row = SourceRow(
                     change.source,
                     change.source_hosts,

@@ -16,6 +16,7 @@ from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
+from swarmbook.phases.standby.numbering import skip_used_numbers
 from swarmbook.phases.standby.pair import (
     ClusterState,
     ReplicationPair,
@@ -218,12 +219,13 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
             if must_fence:
                 # When the source becomes the standby, it must skip this cluster's earlier transactions.
                 own_domain = gtid_domain_id(book.params)
+                last_own = skip_used_numbers(book, seen)
                 write_source_row(
                     source_side,
                     seen.upstream,
                     SourceRow(
                         wanted.standby_name,
-                        start_gtids=f"{own_domain}-{own_domain}-{seen.standby.last_own_seqno}",
+                        start_gtids=f"{own_domain}-{own_domain}-{last_own}",
                         source_uuid=seen.standby.cluster_uuid,
                     ),
                 )

@@ -157,6 +157,20 @@ def test_a_standby_refuses_a_source_whose_cluster_uuid_has_changed() -> None:
     assert TakeOver().plan(promotion("switch"), with_histories("", "new")), "a standby from 0.1.0 has recorded no UUID"
 
 
+@pytest.mark.parametrize("row", [ROW, SourceRow(OWNER, start_gtids=f"{A}-{A}-3")], ids=["replicating", "fenced"])
+def test_a_standby_that_is_ahead_of_its_source_is_refused(row):
+    with raises(Code.STANDBY_DIVERGED):
+        StartReplication().plan(desired(), pair(row=row, standby=f"{A}-{A}-10"))
+    assert StartReplication().plan(desired(), pair(row=row, standby=f"{A}-{A}-9"))
+
+
+def test_a_copy_on_which_an_event_has_run_is_refused():
+    state = pair(origin=f"{A}-{A}-5")
+    members = {"n1": replace(state.standby.members["n1"], ran_events=True)}
+    with raises(Code.STANDBY_NOT_SEEDED):
+        StartReplication().plan(desired(), replace(state, standby=replace(state.standby, members=members)))
+
+
 def test_a_takeover_is_refused_if_the_lost_source_still_accepts_writes() -> None:
     (change,) = TakeOver().plan(promotion("lost"), pair(row=ROW, upstream=None, standby=f"{A}-{A}-7"))
     assert (change.action, change.word) == (Action.TAKE_OVER, Word.PROMOTE) and "transaction 7" in change.because  # fmt: skip
