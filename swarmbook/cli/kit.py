@@ -139,7 +139,9 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     before_database = [number for number in phase_numbers(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         exit_with(built)
-    values = {"restore_cluster": original, "restore_to": params.restore_to or latest, "recovery_began": began}
+    overrides, _ = parse_overrides(given)
+    target = overrides.get("restore_to") or latest
+    values = {"restore_cluster": original, "restore_to": target, "recovery_began": began}
     params = params_from_record({**params.model_dump(), **values}, "the recovery kit")
     restore = [*with_services(COMMAND_NOTEBOOKS["restore"], params), PhaseId.RECOVERY_REPORT]
     exit_with(Session(params, restore, "restore-kit", **options).run())
@@ -160,6 +162,8 @@ def _unpack(kit: kits.RecoveryKit, given: Sequence[str]) -> str:
         raise UsageError(mistakes[0].what, where=mistakes[0].key, next=mistakes[0].fix)
     values = {**kit.resolved_parameters(cluster), **overrides}
     params_from_record(values, "the recovery kit")
+    # In the file, the target of this recovery would also apply to every later restore.
+    values.pop("restore_to", None)
     text = yaml.safe_dump(values, sort_keys=False)
     # Copy the sample files first, because one of them may be named after the cluster. The loop below then sees the
     # conflict, and gives the kit's parameter file another name.
