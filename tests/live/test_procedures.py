@@ -4,9 +4,11 @@ import shutil
 import time
 
 import pytest
+import yaml
 
 from .pages import commands_of, type_commands
 from .test_endpoint import NODES, WRITER, container, writer
+from .test_recovery import recover_from
 from .test_stalls import FOLDER, ONLY_HERE, app, lab, reader, rejoining, root  # noqa: F401
 from .writer import ask
 
@@ -73,6 +75,24 @@ def test_a_restore_is_undone(cluster):
         cluster.machine(node).sh(f"grep -q 'after the restore' {FOLDER}/replaced-2/app/kept.ibd")
 
 
+def test_a_restore_is_undone_although_a_node_lacks_the_replaced_data(cluster):
+    for node in NODES:
+        cluster.machine(node).sh(f"rm -rf {FOLDER}/replaced-*")
+    cluster.book("backup").expect(0)
+    app(cluster, "INSERT INTO kept VALUES (1, 'after the backup')")
+    cluster.book("restore", "--yes").expect(0)
+    cluster.machine(NODES[2]).sh(f"rm -r {FOLDER}/replaced-1")
+    names = dict(zip(["sw1", "sw2", "sw3"], NODES))
+    check, swap, start, backup = commands_of("backup.md", "Undo a full restore", names)
+    scale, run = start.strip().splitlines()
+    set_aside = f"swarmbook ssh {NODES[2]} --sudo 'cd {FOLDER} && mv -T data replaced-2 && sync'"
+    type_commands(cluster, [check, "set +e", swap, "set -e", set_aside, scale])
+    recover_from(cluster, NODES[0])
+    type_commands(cluster, [run, backup])
+    for node in NODES:
+        assert root(cluster, node, "SELECT id FROM kept") == "1"
+
+
 def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_computer(cluster, make_lab):
     new = make_lab(NODES)
     for folder in new.home.iterdir():
@@ -80,10 +100,14 @@ def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_compute
     new.call(["sh", "-c", "mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519"]).expect(0)
     cluster.book("backup").expect(0)
     app(cluster, "INSERT INTO kept VALUES (7, 'archived')")
+    gtid = app(cluster, "SELECT @@gtid_binlog_pos")[0][0].split(",")[0]
+    app(cluster, "INSERT INTO kept VALUES (8, 'after the target')")
     cluster.book("archive").expect(0)
     cluster.book("export-kit", "--to", f"{new.home}/.ssh/id_ed25519.pub", "--out", f"{new.home}/prod.kit").expect(0)
     cluster.book("cancel", "--yes").expect(0)
     copy = shutil.move(cluster.home / "backups" / cluster.name, new.home / "copy")
-    names = {"--as prod2": f"--as {new.name} --yes -p backup_repository={copy}", "prod2": new.name}
+    options = f"-p backup_repository={copy} -p restore_to={gtid}"
+    names = {"--as prod2": f"--as {new.name} --yes {options}", "prod2": new.name}
     type_commands(new, commands_of("disaster-recovery.md", "Rebuild a lost cluster", names), HOME=str(new.home))
     assert ask(new, NODES[0], "SELECT id FROM kept", at=WRITER) == [(7,)]
+    assert "restore_to" not in yaml.safe_load((new.home / "params" / f"{new.name}.yaml").read_text())
