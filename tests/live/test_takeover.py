@@ -57,9 +57,10 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
 
 
 def last_snapshot(lab):
-    """Return the backup ID that the report of the last run shows."""
-    report = (lab.runs[-1] / "report.html").read_text()
-    return re.search(f"([0-9a-f]{{8}}) of {lab.name}/galera, ", report)[1]
+    """Return the backup ID in the checks of the last run."""
+    notebook = (lab.runs[-1] / "26_backup.ipynb").read_text()
+    (snapshot,) = set(re.findall(f"([0-9a-f]{{8}}) of {lab.name}/galera, ", notebook))
+    return snapshot
 
 
 def own_number(lab):
@@ -76,9 +77,9 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     near = both.first
     far = both.second
     write(near, "BEGIN NOT ATOMIC FOR i IN 1..500 DO UPDATE kept SET number = -number; END FOR; END")
+    number_before_the_loss = own_number(near)
     write(near, "CREATE TABLE arrived (id INT PRIMARY KEY)")
     until(lambda: ask(far, "s1", "SHOW TABLES LIKE 'arrived'"), pause=1)
-    number_before_the_loss = own_number(near)
     for node in near.params["nodes"]:
         near.machine(node).stop()
     far.book("standby", "--take-over", "lost", "--yes").expect(0)
@@ -108,7 +109,8 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     assert takes_writes(near) == []
     assert "99" in far.book("sql", "--root", "SELECT number FROM rescue.kept").expect(0).out
 
-    assert own_number(near) < number_before_the_loss, "the restore must have reset the GTIDs"
+    assert own_number(near) > number_before_the_loss
+    near.book("backup").expect(0)
     names["--take-over switch"] = "--take-over switch --yes"
     # The applications write as soon as they have the new address.
     write_a_row = f"swarmbook sql {near.file()} 'INSERT INTO kept VALUES (4)'"
@@ -121,7 +123,7 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
 
 @pytest.mark.long
 @pytest.mark.timeout(2400)
-def test_a_new_standby_is_an_exact_copy_or_is_refused(both):
+def test_neither_events_nor_old_gtids_keep_a_standby_from_being_an_exact_copy(both):
     source = both.first
     standby = both.second
 
@@ -139,14 +141,20 @@ def test_a_new_standby_is_an_exact_copy_or_is_refused(both):
     until(lambda: ask(standby, "s1", "SELECT COUNT(*) FROM ticks") != copied, pause=1)
     standby.book("standby").refused(3, "swarmbook explain standby-not-seeded")
 
-    # A source that was once a standby has such a position. After a restore, its own numbers are lower.
-    ((domain,),) = ask(source, "o1", "SELECT @@wsrep_gtid_domain_id")
-    source.book("sql", "--root", f"SET GLOBAL gtid_slave_pos = '{domain}-{domain}-500000'").expect(0)
     standby.params["mariadb_settings"] = {"event_scheduler": "OFF"}
     copy_the_source()
-    assert highest_seqno(ask(standby, "s1", "SELECT @@gtid_slave_pos")[0][0], domain) == 500_000
     write(source, "INSERT INTO kept VALUES (2)")
     standby.book("standby").expect(0)
     write(source, "DROP EVENT tick", "INSERT INTO kept VALUES (3)")
     until(lambda: rows(standby, ["s1"]) == [[1, 2, 3]], timeout=60, pause=1)
     assert ask(standby, "s1", "SELECT * FROM ticks") == ask(source, "o1", "SELECT * FROM ticks")
+
+    # A standby that release 0.3.0 restored can have lower numbers than its source remembers.
+    ((domain,),) = ask(standby, "s1", "SELECT @@wsrep_gtid_domain_id")
+    source.book("sql", "--root", f"SET GLOBAL gtid_slave_pos = '{domain}-{domain}-500000'").expect(0)
+    assert own_number(standby) < 500_000
+    standby.book("standby", "--take-over", "switch", "--yes").expect(0)
+    write(standby, "INSERT INTO kept VALUES (4)")
+    source.book("standby", standby_of=standby.file()).expect(0)
+    write(standby, "INSERT INTO kept VALUES (5)")
+    until(lambda: rows(source, ["o1"]) == [[1, 2, 3, 4, 5]], timeout=60, pause=1)

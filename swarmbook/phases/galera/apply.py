@@ -13,6 +13,7 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import RESTORED_FILE, create_folder_command, data_folder
 from swarmbook.components.galera.exit_log import FAILED_LOG, save_log
+from swarmbook.components.galera.gtid_numbers import skip_used_numbers
 from swarmbook.components.galera.liveness import members_stable
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.positions import forget_positions
@@ -127,6 +128,8 @@ class MemberOperations:
             self._remove_services([name])
             host.run(sh("rm -f @{mark}", mark=f"{folder}/recover"), check=False)
             raise
+        if self._params.mariadb_binlog_days:
+            skip_used_numbers(self._book, name)
         # Mark this node as the bootstrap node.
         host.run(
             sh(

@@ -17,7 +17,6 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
-from swarmbook.phases.standby.numbering import forget_restored_position
 from swarmbook.phases.standby.pair import (
     ClusterState,
     ReplicationPair,
@@ -148,8 +147,6 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
             for change in todo.take(Action.SOURCE_LOGIN):
                 _create_replication_user(book, seen, seen.upstream, name=change.user, subject=wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
-                if seen.row is None:
-                    forget_restored_position(book, seen, start_position(seen))
                 row = SourceRow(
                     change.source,
                     change.source_hosts,

@@ -10,13 +10,13 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.components.galera.gtid_numbers import skip_used_numbers
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
-from swarmbook.phases.standby.numbering import skip_used_numbers
 from swarmbook.phases.standby.pair import (
     ClusterState,
     ReplicationPair,
@@ -219,7 +219,7 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
             if must_fence:
                 # When the source becomes the standby, it must skip this cluster's earlier transactions.
                 own_domain = gtid_domain_id(book.params)
-                last_own = skip_used_numbers(book, seen)
+                last_own = _advance_past_source(book, seen)
                 write_source_row(
                     source_side,
                     seen.upstream,
@@ -234,6 +234,30 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
         except (SwarmbookError, KeyboardInterrupt):
             write_source_row(source_side, seen.upstream, SourceRow(wanted.standby_name, enabled=False))
             raise
+
+
+def _advance_past_source(book: Book, seen: ReplicationPair) -> int:
+    """Advance the standby's own GTIDs past those that its source knows, and return its last sequence number."""
+    assert seen.upstream is not None
+    domain = seen.standby.gtid_domain
+    used = highest_seqno(seen.upstream.position, domain)
+    if used <= seen.standby.last_own_seqno:
+        return seen.standby.last_own_seqno
+    skip_used_numbers(book, seen.standby.writer_node(book.params), used)
+
+    def poll() -> tuple[bool, list[int]]:
+        standby, _ = observe_cluster(book, domain)
+        numbers = [highest_seqno(member.binlog_gtids, domain) for member in standby.members.values()]
+        return min(numbers, default=0) > used, numbers
+
+    numbers = wait_for(
+        f"the standby numbers its own transactions above {used}",
+        poll,
+        timeout_s=book.params.wait_timeout,
+        where=f"cluster {book.cluster.name}",
+        next="swarmbook status PARAMS",
+    )
+    return max(numbers)
 
 
 def _wait_until_fenced(source_side: Book, seen: ReplicationPair) -> int:
