@@ -7,6 +7,8 @@ and a replica that asks for it would skip to the end of the binary log.
 
 from __future__ import annotations
 
+from swarmbook.agent.replica import CREATE_TABLE
+from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.replication_source import gtid_domain_id
@@ -14,19 +16,56 @@ from swarmbook.model.gtids import highest_seqno
 from swarmbook.ssh.commands import sh
 
 _REMEMBERED_QUERY = "SELECT CONCAT_WS('-', domain_id, server_id, seq_no) FROM mysql.gtid_slave_pos"
-_WRITE_WITH_NUMBER = "SET SESSION wsrep_gtid_seq_no = {number}; UPDATE swarmbook.following SET since = UTC_TIMESTAMP(3)"
+_WRITTEN_QUERY = "SELECT @@gtid_binlog_pos"
+#: A transaction that is always logged, and leaves no row behind.
+_WRITE_WITH_NUMBER = (
+    "SET SESSION wsrep_gtid_seq_no = {number}; BEGIN; "
+    "INSERT INTO swarmbook.following (id, source, hosts, login, start, wanted, since) VALUES (0, '', '', '', '', 0, NOW()); "
+    "DELETE FROM swarmbook.following WHERE id = 0; COMMIT"
+)
+_FORGET_POSITION = "SET SESSION wsrep_on = OFF; DELETE FROM mysql.gtid_slave_pos WHERE domain_id = {domain}"
+
+
+def has_binary_log(book: Book, node: str) -> bool:
+    """Tell whether a node's running member writes a binary log."""
+    return _query(book, node, "SELECT @@log_bin") == ["1"]
 
 
 def skip_used_numbers(book: Book, node: str, used: int = 0) -> None:
-    """Advance the cluster's own GTIDs past ``used``, and past the replica position of a node's member."""
-    domain = gtid_domain_id(book.params)
-    remembered = _query(book, node, _REMEMBERED_QUERY)
-    used = max(used, highest_seqno(",".join(remembered), domain))
-    if used == 0:
+    """Advance the cluster's own GTIDs past ``used``, and past the replica position of a node's member.
+
+    Raises:
+        WorldError: The member's binary log does not show the new number.
+    """
+    used = max(used, _own_number(book, node, _REMEMBERED_QUERY))
+    if used == 0 or used <= _own_number(book, node, _WRITTEN_QUERY):
         return
-    written = _query(book, node, "SELECT @@gtid_binlog_pos")
-    if used > highest_seqno(",".join(written), domain):
-        _query(book, node, _WRITE_WITH_NUMBER.format(number=used + 1))
+    _query(book, node, f"CREATE DATABASE IF NOT EXISTS swarmbook; {CREATE_TABLE}")
+    # Leave a gap, so that no archive appears to continue a backup that has recorded the number `used`.
+    number = max(used, _own_number(book, node, _WRITTEN_QUERY)) + 2
+    _query(book, node, _WRITE_WITH_NUMBER.format(number=number))
+    written = _own_number(book, node, _WRITTEN_QUERY)
+    if written < number:
+        raise WorldError(
+            "the cluster would reuse its earlier GTIDs, so backups and standbys could skip transactions",
+            where=node,
+            wanted=f"transaction {number} or later in the binary log",
+            seen=f"transaction {written}",
+            next="swarmbook run PARAMS",
+        )
+
+
+def forget_used_numbers(book: Book, node: str) -> None:
+    """Remove the cluster's own GTIDs from the replica position of a member without a binary log.
+
+    Such a member has no GTIDs to advance. It reads the position again at the restart that turns its binary log on.
+    """
+    _query(book, node, _FORGET_POSITION.format(domain=gtid_domain_id(book.params)))
+
+
+def _own_number(book: Book, node: str, sql: str) -> int:
+    gtids = ",".join(_query(book, node, sql))
+    return highest_seqno(gtids, gtid_domain_id(book.params))
 
 
 def _query(book: Book, node: str, sql: str) -> list[str]:

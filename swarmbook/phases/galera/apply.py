@@ -11,9 +11,9 @@ from swarmbook.base.errors import SwarmbookError, WaitTimeout, WorldError
 from swarmbook.base.text import join_with_verb
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.data import RESTORED_FILE, create_folder_command, data_folder
+from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, create_folder_command, data_folder
 from swarmbook.components.galera.exit_log import FAILED_LOG, save_log
-from swarmbook.components.galera.gtid_numbers import skip_used_numbers
+from swarmbook.components.galera.gtid_numbers import forget_used_numbers, has_binary_log, skip_used_numbers
 from swarmbook.components.galera.liveness import members_stable
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.positions import forget_positions
@@ -128,8 +128,18 @@ class MemberOperations:
             self._remove_services([name])
             host.run(sh("rm -f @{mark}", mark=f"{folder}/recover"), check=False)
             raise
-        if self._params.mariadb_binlog_days:
+        self.finish_restore(name)
+
+    def finish_restore(self, name: str) -> None:
+        """Correct the GTIDs of a member that has started on restored data, and then consume the restore's marker."""
+        folder = data_folder(self._params)
+        host = self._book.fleet[name]
+        if has_binary_log(self._book, name):
             skip_used_numbers(self._book, name)
+        else:
+            forget_used_numbers(self._book, name)
+            # This copy cannot become a standby, because no log would show the writes that it accepts.
+            host.run(sh("rm -f @{origin}", origin=f"{folder}/{RESTORED_GTIDS_FILE}"))
         # Mark this node as the bootstrap node.
         host.run(
             sh(

@@ -121,6 +121,9 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             self._create_swarm_objects(book, wanted, todo)
             operations.make_folders({c.host: c.path for c in todo.take(Action.MAKE_FOLDER)})
             for change in todo.take(Action.WITHDRAW_MARK):
+                member = seen.members[change.host]
+                if member.restored and member.synced:  # an earlier run was interrupted
+                    operations.finish_restore(change.host)
                 operations.remove_markers(change.host, change.path)
             operations.write_member_lists({c.host: (c.path, *c.names) for c in todo.take(Action.LIST_MEMBERS)})
             for change in todo.take(Action.SET_ASIDE):
