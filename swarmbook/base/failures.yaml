@@ -802,7 +802,7 @@ standby-of-nothing:
 standby-not-seeded:
   title: The standby was not restored from a backup of its source
   codes: [standby-not-seeded]
-  means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, it accepted writes of its own after a promotion, or scheduled events have run on it since the restore.
+  means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, it accepted writes of its own after a restore or a promotion, or its binary logs do not reach back to the restore.
   fix: |
     Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of SOURCE_NAME`.
     If the source has scheduled events, set `event_scheduler: OFF` in the standby's `mariadb_settings` until it replicates.

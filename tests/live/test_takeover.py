@@ -4,7 +4,9 @@ import re
 
 import pytest
 
+from swarmbook.components.galera.data import data_folder
 from swarmbook.model.gtids import highest_seqno
+from swarmbook.params import Params
 
 from .conftest import until
 from .pages import commands_of, type_commands
@@ -139,9 +141,12 @@ def test_neither_events_nor_old_gtids_keep_a_standby_from_being_an_exact_copy(bo
     copy_the_source()
     copied = ask(standby, "s1", "SELECT COUNT(*) FROM ticks")
     until(lambda: ask(standby, "s1", "SELECT COUNT(*) FROM ticks") != copied, pause=1)
-    standby.book("standby").refused(3, "swarmbook explain standby-not-seeded")
-
     standby.params["mariadb_settings"] = {"event_scheduler": "OFF"}
+    standby.book("run", "--only", "07").expect(0)
+    assert ask(standby, "s1", "SHOW GLOBAL STATUS LIKE 'Executed_events'")[0][1] == "0", "the member has restarted"
+    standby.book("standby").refused(3, "app.ticks", "swarmbook explain standby-not-seeded")
+    assert takes_writes(standby) == ["s1"]
+
     copy_the_source()
     write(source, "INSERT INTO kept VALUES (2)")
     standby.book("standby").expect(0)
@@ -158,3 +163,34 @@ def test_neither_events_nor_old_gtids_keep_a_standby_from_being_an_exact_copy(bo
     source.book("standby", standby_of=standby.file()).expect(0)
     write(standby, "INSERT INTO kept VALUES (5)")
     until(lambda: rows(source, ["o1"]) == [[1, 2, 3, 4, 5]], timeout=60, pause=1)
+
+
+@pytest.mark.long
+def test_no_restore_leaves_a_replica_position_ahead_of_the_clusters_own_gtids(make_lab, request):
+    lab = make_lab(["o1"], swarm_managers=1, lab_disk_gb=4, mariadb_port=SQL, mariadb_binlog_days=1)
+    request.addfinalizer(lab.close)
+    lab.ensure_built()
+    ((domain,),) = ask(lab, "o1", "SELECT @@wsrep_gtid_domain_id")
+
+    def set_replica_position(number):
+        lab.book("sql", "--root", f"SET GLOBAL gtid_slave_pos = '{domain}-{domain}-{number}'").expect(0)
+        assert own_number(lab) < number
+
+    set_replica_position(5000)
+    lab.book("sql", "--root", "SET wsrep_gtid_seq_no = 5001; CREATE TABLE app.kept (id INT PRIMARY KEY)").expect(0)
+    lab.book("backup").expect(0)
+    lab.book("restore", "--yes").expect(0)
+    assert own_number(lab) > 5000
+
+    # A run that is killed after the member has started leaves the restore's marker.
+    set_replica_position(9000)
+    folder = data_folder(Params(**lab.params))
+    lab.machine("o1").sh(f"mv {folder}/restored.used {folder}/restored")
+    lab.book("run", "--only", "07").expect(0)
+    assert own_number(lab) > 9000
+
+    lab.book("restore", "--yes", mariadb_binlog_days=0).expect(0)
+    lab.book("run", "--only", "07").expect(0)
+    write(lab, "CREATE TABLE later (id INT PRIMARY KEY)")
+    ((position,),) = ask(lab, "o1", "SELECT @@gtid_slave_pos")
+    assert highest_seqno(position, domain) < own_number(lab)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
 from swarmbook.agent.replica import ADD_HISTORY_COLUMN, CREATE_TABLE, highest_gtids
@@ -18,6 +18,7 @@ from swarmbook.components.galera.replication_source import Source, gtid_domain_i
 from swarmbook.components.galera.users import Login, logins_probe
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
+from swarmbook.phases.standby.local_writes import local_writes_probe
 from swarmbook.phases.standby.probe import MemberReplication, SourceRow, standby_member_probe
 from swarmbook.ssh.hosts import Host
 
@@ -81,6 +82,7 @@ class ReplicationPair:
         upstream: The source's state, or None if none of its members serves.
         login: The standby's account on the source, or None if it is missing or cannot be read.
         source_errors: Why some of the source's members did not respond.
+        local_writes: The writes on a new standby since its restore, or None if they cannot be read.
     """
 
     source: Source = field(compare=False)
@@ -88,6 +90,7 @@ class ReplicationPair:
     upstream: ClusterState | None = None
     login: Login | None = None
     source_errors: str = ""
+    local_writes: tuple[str, ...] | None = ()
 
     @property
     def row(self) -> SourceRow | None:
@@ -199,9 +202,23 @@ def observe_pair(book: Book) -> ReplicationPair:
                 quiet=True,
             )
             login = logins.by_name.get(name) if logins is not None else None
-    return ReplicationPair(
+    pair = ReplicationPair(
         source=source, standby=standby, upstream=upstream if upstream.members else None, login=login, source_errors=why
     )
+    if pair.row is None:
+        return replace(pair, local_writes=find_local_writes(book, standby))
+    return pair
+
+
+def find_local_writes(book: Book, standby: ClusterState) -> tuple[str, ...] | None:
+    """Return the writes since the restore, or None if the restored member cannot list them."""
+    for node, member in standby.members.items():
+        if not member.backup_gtids:
+            continue
+        writes = book.fleet[node].ask(local_writes_probe(book.params, node), quiet=True)
+        if writes is not None:
+            return writes
+    return None
 
 
 def write_source_row(book: Book, side: ClusterState, row: SourceRow) -> None:

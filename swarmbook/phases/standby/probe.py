@@ -53,7 +53,6 @@ class MemberReplication:
         applied_gtids: The GTID position that a replica has applied.
         row: The ``swarmbook.following`` row, if any.
         backup_gtids: The last GTIDs of the backup restored on its node, or empty if none was.
-        ran_events: A scheduled event has run since the server started.
     """
 
     binlog_gtids: str
@@ -61,13 +60,11 @@ class MemberReplication:
     row: SourceRow | None = None
     backup_gtids: str = ""
     cluster_uuid: str = ""
-    ran_events: bool = False
 
 
 _GTID_QUERY = (
     "SET SESSION wsrep_sync_wait = 1; SELECT 'written', @@gtid_binlog_pos; SELECT 'applied', @@gtid_slave_pos; "
     "SELECT 'kept', IFNULL(GROUP_CONCAT(CONCAT_WS('-', domain_id, server_id, seq_no)), '') FROM mysql.gtid_slave_pos; "
-    "SHOW GLOBAL STATUS LIKE 'Executed_events'; "
     "SHOW GLOBAL STATUS LIKE 'wsrep_cluster_state_uuid'; SELECT 'whole', ''"
 )
 #: Reads the ``swarmbook.following`` row. The second statement fails on a table created by version 0.1.0.
@@ -114,7 +111,6 @@ def read_member(facts: Facts) -> MemberReplication | None:
         row=row,
         backup_gtids=_valid_gtids(origin),
         cluster_uuid=_valid_uuid(values.get("wsrep_cluster_state_uuid", "")),
-        ran_events=values.get("Executed_events", "0") != "0",
     )
 
 

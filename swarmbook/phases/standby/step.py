@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WorldError
+from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -20,6 +20,7 @@ from swarmbook.params import Params
 from swarmbook.phases.standby.pair import (
     ClusterState,
     ReplicationPair,
+    find_local_writes,
     observe_cluster,
     observe_pair,
     source_book,
@@ -70,9 +71,14 @@ def start_position(pair: ReplicationPair) -> str:
         why = "no backup with GTIDs of the source has been restored here"
     elif origin > upstream.last_own_seqno:
         why = f"the backup ends at transaction {origin}, but the source is only at {upstream.last_own_seqno}, so the source was restored after the backup"
-    elif any(member.ran_events for member in pair.standby.members.values()):
-        why = "scheduled events have run here since the restore"
-        advice = f"set event_scheduler: OFF in this cluster's mariadb_settings until it replicates; then: {advice}"
+    elif pair.local_writes is None:
+        why = "the binary logs cannot be read back to the restore, so this cluster may have accepted writes"
+    elif pair.local_writes:
+        why = f"this cluster has accepted writes since the restore: {'; '.join(pair.local_writes[:5])}"
+        advice = (
+            "stop this cluster's applications, and set event_scheduler: OFF in its mariadb_settings until it replicates; "
+            f"then: {advice}"
+        )
     else:
         return _join_gtids(f"{domain}-{domain}-{origin}", other_domains)
     raise WorldError(
@@ -147,11 +153,12 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
             for change in todo.take(Action.SOURCE_LOGIN):
                 _create_replication_user(book, seen, seen.upstream, name=change.user, subject=wanted.login.subject)
             for change in todo.take(Action.FOLLOW):
+                start = _fence_new_standby(book, seen) if seen.row is None else start_position(seen)
                 row = SourceRow(
                     change.source,
                     change.source_hosts,
                     wanted.row.login,
-                    start_position(seen),
+                    start,
                     source_uuid=seen.upstream.cluster_uuid,
                 )
                 write_source_row(book, seen.standby, row)
@@ -197,6 +204,31 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
 
 
 follow = StartReplication()
+
+
+def _fence_new_standby(book: Book, seen: ReplicationPair) -> str:
+    """Make the cluster read-only, check again that it has accepted no writes, and return its start position."""
+    # The row names this cluster itself, so a run after an interruption still treats the cluster as a new standby.
+    fence = SourceRow(f"{book.params.cluster}/{book.params.mariadb_cluster_name}")
+
+    def poll() -> tuple[bool, list[str]]:
+        standby, _ = observe_cluster(book, seen.standby.gtid_domain)
+        has_writer = standby.writer_node(book.params) in standby.agents
+        return has_writer and not standby.writable_nodes, standby.writable_nodes
+
+    try:
+        write_source_row(book, seen.standby, fence)
+        wait_for(
+            "all members are read-only",
+            poll,
+            timeout_s=book.params.wait_timeout,
+            where=f"cluster {book.cluster.name}",
+            next="swarmbook status PARAMS",
+        )
+        return start_position(replace(seen, local_writes=find_local_writes(book, seen.standby)))
+    except (SwarmbookError, KeyboardInterrupt):
+        write_source_row(book, seen.standby, seen.standby.row or replace(fence, enabled=False))
+        raise
 
 
 def _source_name(seen: ReplicationPair) -> str:

@@ -13,6 +13,7 @@ from swarmbook.components.galera.replication_source import Source, gtid_domain_i
 from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
+from swarmbook.phases.standby.local_writes import read_local_writes
 from swarmbook.phases.standby.pair import ClusterState, ReplicationPair
 from swarmbook.phases.standby.probe import MemberReplication, SourceRow, read_member
 from swarmbook.phases.standby.step import DesiredReplication, StartReplication, start_position
@@ -164,11 +165,30 @@ def test_a_standby_that_is_ahead_of_its_source_is_refused(row):
     assert StartReplication().plan(desired(), pair(row=row, standby=f"{A}-{A}-9"))
 
 
-def test_a_copy_on_which_an_event_has_run_is_refused():
-    state = pair(origin=f"{A}-{A}-5")
-    members = {"n1": replace(state.standby.members["n1"], ran_events=True)}
+@pytest.mark.parametrize("writes", [("table app.ticks",), None], ids=["written", "unknown"])
+def test_a_copy_that_may_have_accepted_writes_is_refused(writes):
     with raises(Code.STANDBY_NOT_SEEDED):
-        StartReplication().plan(desired(), replace(state, standby=replace(state.standby, members=members)))
+        StartReplication().plan(desired(), pair(origin=f"{A}-{A}-5", local_writes=writes))
+
+
+@pytest.mark.parametrize(
+    "write",
+    [
+        "table app.ticks",
+        "table swarmbook_shop.orders",
+        "statement TRUNCATE ticks",
+        "statement DROP DATABASE swarmbook2",
+    ],
+)
+def test_only_swarmbooks_own_writes_are_expected_after_a_restore(write):
+    own = ["table swarmbook.writer", "statement DROP DATABASE IF EXISTS swarmbook_verify", "statement ALTER USER "]
+    assert read_local_writes({"log": ["after []", *own, "complete"]}) == ()
+    assert read_local_writes({"log": ["after []", *own, write, "complete"]}) == (write,)
+
+
+@pytest.mark.parametrize("log", [[], ["after []"], [f"after [{B}-{B}-7]", "complete"]])
+def test_an_incomplete_binary_log_does_not_rule_out_writes(log):
+    assert read_local_writes({"log": log}) is None
 
 
 def test_a_takeover_is_refused_if_the_lost_source_still_accepts_writes() -> None:

@@ -102,6 +102,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.health_gate:_incomplete_services_probe": [("lab",)],
     "swarmbook.phases.restore.probe:data_directory_probe": [(Params(), "sw1")],
     "swarmbook.components.galera.replication_source:replication_source_probe": [("galera_sw1",)],
+    "swarmbook.phases.standby.local_writes:local_writes_probe": [(Params(), "sw1")],
     "swarmbook.phases.standby.probe:standby_member_probe": [(Params(), "sw1")],
     "swarmbook.phases.scale.observe:_other_stacks_probe": [("sw1", ["galera"])],
     "swarmbook.phases.overlay.endpoints:ping_probe": [(OverlayEndpoint("10.200.0.2", "a" * 64, 4242), {"sw2": "10.200.0.3"}, 1450)],
