@@ -154,7 +154,7 @@ def test_the_status_board_shows_an_engine_failure_and_its_recovery(lab: Lab, add
     """The board in notebook 08 updates while a node's engine is stopped and started."""
     notebook = Notebook(page, address, lab.home, LAST)
     notebook.run_all()
-    page.get_by_text("swarmbook.notebook import open_book").first.scroll_into_view_if_needed()
+    page.get_by_text("book = open_book(").first.scroll_into_view_if_needed()
     board = page.locator(f'img[alt^="Cluster {lab.name}: "]').first
     until(lambda: try_scroll_to(board), why="the board is not shown")
     until(lambda: board.get_attribute("alt").count("✔") == 10, why="the board did not turn green")
