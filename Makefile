@@ -125,7 +125,7 @@ pythons: ## run the unit tests on every supported Python version that is install
 	@tools/pythons.sh
 
 .PHONY: fire
-fire: $(DEV) ## kill runs at 112 points and check each record; writes fire-results/
+fire: $(DEV) ## kill runs between and inside cells, and check each record; writes fire-results/
 	@SWARMBOOK_FIRE=all $(PYTEST) tests/live/test_killed_runs.py
 
 .PHONY: simulate

@@ -173,21 +173,21 @@ def test_no_restore_leaves_a_replica_position_ahead_of_the_clusters_own_gtids(ma
     ((domain,),) = ask(lab, "o1", "SELECT @@wsrep_gtid_domain_id")
 
     def set_replica_position(number):
-        lab.book("sql", "--root", f"SET GLOBAL gtid_slave_pos = '{domain}-{domain}-{number}'").expect(0)
+        row = f"{domain}, {number}, {domain}, {number}"
+        lab.book("sql", "--root", f"INSERT INTO mysql.gtid_slave_pos VALUES ({row})").expect(0)
         assert own_number(lab) < number
 
     set_replica_position(5000)
-    lab.book("sql", "--root", "SET wsrep_gtid_seq_no = 5001; CREATE TABLE app.kept (id INT PRIMARY KEY)").expect(0)
     lab.book("backup").expect(0)
     lab.book("restore", "--yes").expect(0)
     assert own_number(lab) > 5000
 
     # A run that is killed after the member has started leaves the restore's marker.
-    set_replica_position(9000)
+    set_replica_position(900_000)
     folder = data_folder(Params(**lab.params))
     lab.machine("o1").sh(f"mv {folder}/restored.used {folder}/restored")
     lab.book("run", "--only", "07").expect(0)
-    assert own_number(lab) > 9000
+    assert own_number(lab) > 900_000
 
     lab.book("restore", "--yes", mariadb_binlog_days=0).expect(0)
     lab.book("run", "--only", "07").expect(0)

@@ -12,6 +12,8 @@ OWNER_FILE = ".swarmbook"
 RESTORED_FILE = "restored"
 #: A file in the data folder that holds the restored data's last GTIDs, after which a standby starts replicating.
 RESTORED_GTIDS_FILE = "restored.origin"
+#: A file in the data folder that holds the cluster UUID of the restored backup.
+RESTORED_UUID_FILE = "restored.uuid"
 
 
 def volume_name(params: Params) -> str:

@@ -1,8 +1,8 @@
 """Keep a restored cluster's GTIDs above those that a replica position remembers.
 
-A restored cluster numbers its own transactions from 1 again. If it has been part of a standby pair, its data or the
-other cluster can have a replica position with a higher number. Backups would record that number as their own position,
-and a replica that asks for it would skip to the end of the binary log.
+A restored cluster continues the numbering of its backup, which can come from another cluster. If it has been part of a
+standby pair, its data or the other cluster can have a replica position with a higher number. Backups would record that
+number as their own position, and a replica that asks for it would skip to the end of the binary log.
 """
 
 from __future__ import annotations
@@ -23,6 +23,9 @@ _WRITE_WITH_NUMBER = (
     "INSERT INTO swarmbook.following (id, source, hosts, login, start, wanted, since) VALUES (0, '', '', '', '', 0, NOW()); "
     "DELETE FROM swarmbook.following WHERE id = 0; COMMIT"
 )
+#: The numbers to leave unused. Without a gap, the archive could appear to continue a backup that has recorded the
+#: outdated number. The gap is large, because the server refuses a number that concurrent commits have reached.
+_GAP = 100_000
 _FORGET_POSITION = "SET SESSION wsrep_on = OFF; DELETE FROM mysql.gtid_slave_pos WHERE domain_id = {domain}"
 
 
@@ -41,8 +44,10 @@ def skip_used_numbers(book: Book, node: str, used: int = 0) -> None:
     if used == 0 or used <= _own_number(book, node, _WRITTEN_QUERY):
         return
     _query(book, node, f"CREATE DATABASE IF NOT EXISTS swarmbook; {CREATE_TABLE}")
-    # Leave a gap, so that no archive appears to continue a backup that has recorded the number `used`.
-    number = max(used, _own_number(book, node, _WRITTEN_QUERY)) + 2
+    # Read the number again, because a new binary log shows it only after the first write.
+    if used < _own_number(book, node, _WRITTEN_QUERY):
+        return
+    number = used + _GAP
     _query(book, node, _WRITE_WITH_NUMBER.format(number=number))
     written = _own_number(book, node, _WRITTEN_QUERY)
     if written < number:

@@ -6,7 +6,7 @@ import uuid
 
 from swarmbook.book.book import Book
 from swarmbook.components.backup.pipes import MYSQL_UID
-from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, data_folder
+from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, RESTORED_UUID_FILE, data_folder
 from swarmbook.model.pitr import parse_target
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
@@ -24,13 +24,14 @@ def restore_marker(snapshot: Snapshot, restore_to: str) -> str:
     return f"{snapshot.short_id}~{parse_target(restore_to).slug}" if restore_to else snapshot.id
 
 
-def install_datadir(book: Book, node: str, mark: str, reached: str, gtid: str) -> None:
+def install_datadir(book: Book, node: str, mark: str, reached: str, gtid: str, backup_uuid: str) -> None:
     """Turn the staged data into the datadir with a new history, and write the marker that phase 07 reads.
 
     Args:
         mark: The result of :func:`restore_marker`.
         reached: How far the binary logs were replayed, or empty if they were not.
         gtid: The last GTIDs in the data, after which a standby resumes replication. Empty if unknown.
+        backup_uuid: The cluster UUID of the backup.
     """
     history = str(uuid.uuid1())
     # Write the marker last, so that phase 27 starts over after an interruption.
@@ -42,6 +43,7 @@ printf %s @{state} > @{new}/grastate.dat && chown @{user}:@{user} @{new}/grastat
 rm -f bootstrap recover recover.used restored.used @{to}
 [ -z @{reached} ] || echo @{reached} > @{to}
 echo @{gtid} > @{origin}
+echo @{backup_uuid} > @{uuid_file}
 mv -T @{new} data && echo @{mark} > restored.new && sync -f restored.new && mv -T restored.new @{restored}""",
             folder=data_folder(book.params),
             new=STAGING_DIR,
@@ -52,6 +54,8 @@ mv -T @{new} data && echo @{mark} > restored.new && sync -f restored.new && mv -
             to=REPLAYED_TO_FILE,
             gtid=gtid,
             origin=RESTORED_GTIDS_FILE,
+            backup_uuid=backup_uuid,
+            uuid_file=RESTORED_UUID_FILE,
             restored=RESTORED_FILE,
         )
     )

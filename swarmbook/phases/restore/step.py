@@ -235,7 +235,14 @@ class Restore(Step[RestoreState, DesiredRestore]):
             for change in todo.take(Action.PUT_IN_PLACE):
                 mark = restore_marker(snapshot, wanted.params.restore_to)
                 gtid = reached.gtid if reached else snapshot.gtid
-                install_datadir(book, node=change.host, mark=mark, reached=str(reached) if reached else "", gtid=gtid)
+                install_datadir(
+                    book,
+                    node=change.host,
+                    mark=mark,
+                    reached=str(reached) if reached else "",
+                    gtid=gtid,
+                    backup_uuid=snapshot.history,
+                )
 
     def verify(self, wanted: DesiredRestore, seen: RestoreState) -> list[Check]:
         snapshot = seen.snapshot

@@ -82,7 +82,7 @@ class ReplicationPair:
         upstream: The source's state, or None if none of its members serves.
         login: The standby's account on the source, or None if it is missing or cannot be read.
         source_errors: Why some of the source's members did not respond.
-        local_writes: The writes on a new standby since its restore, or None if they cannot be read.
+        local_writes: The result of :func:`find_local_writes` for a new standby.
     """
 
     source: Source = field(compare=False)
@@ -90,7 +90,7 @@ class ReplicationPair:
     upstream: ClusterState | None = None
     login: Login | None = None
     source_errors: str = ""
-    local_writes: tuple[str, ...] | None = ()
+    local_writes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     @property
     def row(self) -> SourceRow | None:
@@ -210,15 +210,16 @@ def observe_pair(book: Book) -> ReplicationPair:
     return pair
 
 
-def find_local_writes(book: Book, standby: ClusterState) -> tuple[str, ...] | None:
-    """Return the writes since the restore, or None if the restored member cannot list them."""
+def find_local_writes(book: Book, standby: ClusterState) -> dict[str, tuple[str, ...]]:
+    """Return the writes since the restore, for each restored node whose binary logs reach back to the restore."""
+    by_node = {}
     for node, member in standby.members.items():
         if not member.backup_gtids:
             continue
         writes = book.fleet[node].ask(local_writes_probe(book.params, node), quiet=True)
         if writes is not None:
-            return writes
-    return None
+            by_node[node] = writes
+    return by_node
 
 
 def write_source_row(book: Book, side: ClusterState, row: SourceRow) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from swarmbook.agent.replica import UUID, highest_gtids
-from swarmbook.components.galera.data import RESTORED_GTIDS_FILE, data_folder
+from swarmbook.components.galera.data import RESTORED_GTIDS_FILE, RESTORED_UUID_FILE, data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
@@ -53,6 +53,7 @@ class MemberReplication:
         applied_gtids: The GTID position that a replica has applied.
         row: The ``swarmbook.following`` row, if any.
         backup_gtids: The last GTIDs of the backup restored on its node, or empty if none was.
+        backup_uuid: The cluster UUID of that backup, or empty if the restore did not record it.
     """
 
     binlog_gtids: str
@@ -60,6 +61,7 @@ class MemberReplication:
     row: SourceRow | None = None
     backup_gtids: str = ""
     cluster_uuid: str = ""
+    backup_uuid: str = ""
 
 
 _GTID_QUERY = (
@@ -76,7 +78,8 @@ _REPLICATION_SCRIPT = """c=$(@!{running} -q | head -n 1)
 [ -n "$c" ] || exit 0
 docker exec "$c" mariadb --batch --skip-column-names -e @{query} 2>/dev/null | as said
 docker exec "$c" mariadb --batch --skip-column-names -e @{row} 2>/dev/null | as row
-head -c 1000 @{origin} 2>/dev/null | as origin"""
+head -c 1000 @{origin} 2>/dev/null | as origin
+head -c 100 @{uuid} 2>/dev/null | as uuid"""
 
 
 def standby_member_probe(params: Params, node: str) -> Probe[MemberReplication | None]:
@@ -90,6 +93,7 @@ def standby_member_probe(params: Params, node: str) -> Probe[MemberReplication |
         query=_GTID_QUERY,
         row=_SOURCE_ROW_QUERY,
         origin=f"{data_folder(params)}/{RESTORED_GTIDS_FILE}",
+        uuid=f"{data_folder(params)}/{RESTORED_UUID_FILE}",
     )
     return Probe(script, read_member)
 
@@ -111,6 +115,7 @@ def read_member(facts: Facts) -> MemberReplication | None:
         row=row,
         backup_gtids=_valid_gtids(origin),
         cluster_uuid=_valid_uuid(values.get("wsrep_cluster_state_uuid", "")),
+        backup_uuid=_valid_uuid("".join(facts.get("uuid", ())).strip()),
     )
 
 

@@ -60,21 +60,25 @@ def start_position(pair: ReplicationPair) -> str:
         )
     if row is not None and row.enabled:
         return row.start_gtids
-    origin = max((highest_seqno(member.backup_gtids, domain) for member in pair.standby.members.values()), default=0)
+    # Other nodes can still have the position of an earlier restore.
+    node = next(iter(pair.local_writes), "")
+    restored = pair.standby.members.get(node)
+    origin = highest_seqno(restored.backup_gtids, domain) if restored else 0
     advice = (
         f"swarmbook backup {shell_quoted(pair.source.file)}; "
         f"then: swarmbook restore PARAMS --of {pair.source.params.cluster}"
     )
     if row is not None:
         why = f"this cluster was promoted and has since committed its own transactions, up to {pair.standby.last_own_seqno}"
-    elif not origin:
-        why = "no backup with GTIDs of the source has been restored here"
+    elif restored is None or not origin:
+        why = "no backup with GTIDs of the source has been restored here, or no serving member has all binary logs since the restore"
+        advice = f"if a member is down, try again when it serves; otherwise: {advice}"
     elif origin > upstream.last_own_seqno:
         why = f"the backup ends at transaction {origin}, but the source is only at {upstream.last_own_seqno}, so the source was restored after the backup"
-    elif pair.local_writes is None:
-        why = "the binary logs cannot be read back to the restore, so this cluster may have accepted writes"
-    elif pair.local_writes:
-        why = f"this cluster has accepted writes since the restore: {'; '.join(pair.local_writes[:5])}"
+    elif restored.backup_uuid not in ("", upstream.cluster_uuid):
+        why = "the source was restored or has discarded commits since the backup"
+    elif pair.local_writes[node]:
+        why = f"this cluster has accepted writes since the restore: {'; '.join(pair.local_writes[node][:5])}"
         advice = (
             "stop this cluster's applications, and set event_scheduler: OFF in its mariadb_settings until it replicates; "
             f"then: {advice}"

@@ -54,6 +54,7 @@ def pair(*, row: SourceRow | None = None, origin: str = "", standby: str = "", u
             A,
         )
     )
+    more.setdefault("local_writes", {"n1": ()})
     return ReplicationPair(SOURCE, side, source, LOGIN, **more)  # type: ignore[arg-type]
 
 
@@ -165,7 +166,7 @@ def test_a_standby_that_is_ahead_of_its_source_is_refused(row):
     assert StartReplication().plan(desired(), pair(row=row, standby=f"{A}-{A}-9"))
 
 
-@pytest.mark.parametrize("writes", [("table app.ticks",), None], ids=["written", "unknown"])
+@pytest.mark.parametrize("writes", [{"n1": ("table app.ticks",)}, {}], ids=["written", "unknown"])
 def test_a_copy_that_may_have_accepted_writes_is_refused(writes):
     with raises(Code.STANDBY_NOT_SEEDED):
         StartReplication().plan(desired(), pair(origin=f"{A}-{A}-5", local_writes=writes))
@@ -182,13 +183,30 @@ def test_a_copy_that_may_have_accepted_writes_is_refused(writes):
 )
 def test_only_swarmbooks_own_writes_are_expected_after_a_restore(write):
     own = ["table swarmbook.writer", "statement DROP DATABASE IF EXISTS swarmbook_verify", "statement ALTER USER "]
-    assert read_local_writes({"log": ["after []", *own, "complete"]}) == ()
-    assert read_local_writes({"log": ["after []", *own, write, "complete"]}) == (write,)
+    assert read_local_writes({"log": [f"after [{A}-{A}-5]", *own, "complete"]}, B) == ()
+    assert read_local_writes({"log": ["after []", *own, write, "complete"]}, B) == (write,)
 
 
 @pytest.mark.parametrize("log", [[], ["after []"], [f"after [{B}-{B}-7]", "complete"]])
 def test_an_incomplete_binary_log_does_not_rule_out_writes(log):
-    assert read_local_writes({"log": log}) is None
+    assert read_local_writes({"log": log}, B) is None
+
+
+def test_the_position_of_an_earlier_restore_on_another_node_is_ignored():
+    state = pair(origin=f"{A}-{A}-5")
+    members = {"n0": MemberReplication("", backup_gtids=f"{A}-{A}-8"), **state.standby.members}
+    state = replace(state, standby=replace(state.standby, members=members))
+    assert start_position(state).startswith(f"{A}-{A}-5,")
+
+
+def test_a_backup_from_an_earlier_history_of_the_source_is_refused():
+    state = pair(origin=f"{A}-{A}-5")
+    state.upstream.members["f1"] = replace(state.upstream.members["f1"], cluster_uuid="new")
+    state.standby.members["n1"] = replace(state.standby.members["n1"], backup_uuid="new")
+    assert start_position(state)
+    state.standby.members["n1"] = replace(state.standby.members["n1"], backup_uuid="old")
+    with raises(Code.STANDBY_NOT_SEEDED):
+        start_position(state)
 
 
 def test_a_takeover_is_refused_if_the_lost_source_still_accepts_writes() -> None:
