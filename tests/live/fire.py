@@ -33,7 +33,7 @@ _BETWEEN_S = 0.03
 #: Seconds that each cell takes on two nodes when it has work to do. If a cell finishes before its kill is due, the
 #: tracer pauses the cell at its end, and the kill hits there.
 _WORK_S = {
-    "01:8": 2.0, "02:6": 0.3, "03:4": 2.0, "03:6": 1.0, "03:8": 6.0, "04:4": 5.0, "05:6": 1.0, "06:4": 0.4, "06:6": 1.0, "07:4": 8.0, "90:6": 3.0, "91:6": 2.0,
+    "01:8": 2.0, "02:6": 0.3, "03:4": 2.0, "03:10": 1.0, "03:12": 6.0, "04:4": 5.0, "05:9": 1.0, "06:4": 0.4, "06:7": 1.0, "07:4": 8.0, "90:6": 3.0, "91:8": 2.0,
 }  # fmt: skip
 #: Cells faster than this many seconds are too brief to hit, so the tracer pauses them at their first line.
 _SHORT_S = 0.1
