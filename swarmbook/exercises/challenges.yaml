@@ -227,9 +227,10 @@ challenges:
           @{mariadb} -Ne 'SELECT name FROM swarmbook.writer' | grep -qx @{galera}-@{node} || exit 0
           @{mariadb} -e "UPDATE swarmbook.writer SET asked = '@{galera}-@{other}' WHERE name = '@{galera}-@{node}'"
           exit 1
+      # The automatic remedies never end a session of the account mysql.
       - at: node
         run: |-
-          docker exec --detach @{container} mariadb -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(2592000) AS nightly_backup'
+          docker exec --detach --user mysql @{container} mariadb -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(2592000) AS nightly_backup'
       - at: node
         until: |-
           @{mariadb} -Ne 'SHOW FULL PROCESSLIST' | grep nightly_backup
