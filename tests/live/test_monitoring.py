@@ -377,18 +377,6 @@ def test_prometheus_moves_to_another_manager_when_its_node_is_drained(lab: Lab) 
     )
 
 
-def test_a_removed_node_is_no_longer_scraped(make_lab: Callable[..., Lab]) -> None:
-    """Uses a separate lab, to which a node is added and then removed."""
-    few, more = ["q1", "q2"], ["q1", "q2", "q3"]
-    lab = make_lab(few, lab_disk_gb=8, swarm_managers=1, with_watch=True, watch_interval=2)
-    lab.ensure_built()
-    lab.book("run", "--yes", nodes=more).expect(0)
-    assert "q3" in query_prometheus(lab, "[t.node for t in asked.targets()]", nodes=more)
-    lab.book("scale", "--yes").expect(0)
-    assert "q3" not in query_prometheus(lab, "[t.node for t in asked.targets()]")
-    lab.book("cancel", "--yes").expect(0)
-
-
 def test_destroy_leaves_nothing(lab: Lab) -> None:
     lab.ensure_built()
     assert load_params(lab.home / lab.file()).with_watch
@@ -403,3 +391,16 @@ def test_destroy_leaves_nothing(lab: Lab) -> None:
         assert "watch" not in lab.machine(node).sh("ls /var/lib/docker/volumes 2>/dev/null || true")
     lab.mark_unbuilt()
     lab.book("alerts").refused(2, "run notebook 24 first", "swarmbook run PARAMS --only 24")
+
+
+def test_a_removed_node_is_no_longer_scraped(lab: Lab, make_lab: Callable[..., Lab]) -> None:
+    """Uses a separate lab, to which a node is added and then removed."""
+    lab.close()
+    few, more = ["q1", "q2"], ["q1", "q2", "q3"]
+    lab = make_lab(few, lab_disk_gb=8, swarm_managers=1, with_watch=True, watch_interval=2)
+    lab.ensure_built()
+    lab.book("run", "--yes", nodes=more).expect(0)
+    assert "q3" in query_prometheus(lab, "[t.node for t in asked.targets()]", nodes=more)
+    lab.book("scale", "--yes").expect(0)
+    assert "q3" not in query_prometheus(lab, "[t.node for t in asked.targets()]")
+    lab.book("cancel", "--yes").expect(0)

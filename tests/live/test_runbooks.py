@@ -160,7 +160,8 @@ def test_a_rolling_update_stops_at_the_first_unhealthy_host(lab: Lab, computer: 
         assert versions() == ["3", "2"]
 
 
-def test_the_incident_timeline_works_without_a_quorum(make_lab: Callable[..., Lab]) -> None:
+def test_the_incident_timeline_works_without_a_quorum(lab: Lab, make_lab: Callable[..., Lab]) -> None:
+    lab.close()
     nodes = ["sw1", "sw2", "sw3"]
     lab = make_lab(nodes, with_endpoint=True, with_watch=True, watch_interval=2, watch_alert_for=2)
     lab.ensure_built()
