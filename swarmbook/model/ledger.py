@@ -15,6 +15,7 @@ import fcntl
 import hashlib
 import json
 import os
+import re
 import threading
 import time
 from collections.abc import Iterable, Mapping
@@ -44,6 +45,7 @@ TORN = "torn line"
 _FREQUENT_EVENTS = frozenset(("command", "check", "step", "material"))
 _SYNC_INTERVAL_S = 1.0
 _MAX_TEXT_LENGTH = 4000  # longer strings keep only their beginning and end
+_TRUNCATION_MARK = re.compile(r"\.\.\. \d+ characters left out \.\.\.")
 
 
 def encode_event(data: Mapping[str, Any]) -> bytes:
@@ -53,6 +55,11 @@ def encode_event(data: Mapping[str, Any]) -> bytes:
 
 def _hash(raw: bytes) -> str:
     return hashlib.sha256(raw).hexdigest()
+
+
+def is_truncated(value: Any) -> bool:
+    """Tell whether a value from a ledger contains a truncated string."""
+    return bool(_TRUNCATION_MARK.search(json.dumps(value, default=str)))
 
 
 def _mask_and_truncate(value: Any) -> Any:
@@ -72,10 +79,10 @@ def _mask_and_truncate(value: Any) -> Any:
 def exact_parts(value: Any) -> list[str]:
     """Encode a value as JSON, in parts that a ledger neither shortens nor reorders.
 
-    The result is empty if a ledger stores the value itself exactly.
+    The result is empty if a ledger stores the value itself exactly, and it cannot be mistaken for a truncated one.
     """
     text = json.dumps(mask_data(value), default=str)
-    if text == json.dumps(_mask_and_truncate(value), sort_keys=True):
+    if text == json.dumps(_mask_and_truncate(value), sort_keys=True) and not is_truncated(value):
         return []
     return [text[start : start + _MAX_TEXT_LENGTH] for start in range(0, len(text), _MAX_TEXT_LENGTH)]
 

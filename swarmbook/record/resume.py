@@ -11,7 +11,7 @@ from typing import Any
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import shell_quoted
 from swarmbook.model import states
-from swarmbook.model.ledger import Chain, read_run
+from swarmbook.model.ledger import Chain, is_truncated, read_run
 from swarmbook.model.record import Link
 from swarmbook.model.registry import PHASES
 from swarmbook.record.reader import from_chain, read_unbroken
@@ -88,6 +88,15 @@ def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> ResumableR
             next=f"swarmbook audit {shell_quoted(folder)}",
         )
     exact = (trusted or read_run(folder)).run.get("exact_parameters", {})
+    # Releases up to 0.3.0 recorded no exact values.
+    truncated = [name for name, value in record.parameters.items() if name not in exact and is_truncated(value)]
+    if truncated:
+        raise UsageError(
+            "the run cannot be resumed, because its ledger has only part of a long value",
+            where=str(folder),
+            seen=", ".join(truncated),
+            next="repeat the original command, without --resume",
+        )
     parameters = {**record.parameters, **{name: json.loads("".join(parts)) for name, parts in exact.items()}}
     return ResumableRun(
         folder=folder,

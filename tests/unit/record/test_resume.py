@@ -47,6 +47,21 @@ def killed(cluster: Cluster, home: Path) -> Callable[..., Path]:
     return make
 
 
+@pytest.mark.parametrize("value", ["x" * 5000, {"queries": ["x" * 5000]}], ids=["text", "nested"])
+def test_a_value_that_an_earlier_release_truncated_is_not_resumed(killed, monkeypatch, value):
+    assert read_run_to_resume(killed(["01"], [], "exact", {"sql": value})).parameters["sql"] == value
+
+    monkeypatch.setattr("swarmbook.record.evidence.exact_parts", lambda value: [])
+    with pytest.raises(UsageError) as refused:
+        read_run_to_resume(killed(["01"], [], "released", {"sql": value, "limit": 3}))
+    assert refused.value.seen == "sql"
+
+
+def test_a_value_that_only_looks_truncated_is_resumed(killed):
+    parameters = {"log": "a\n... 12 characters left out ...\nz"}
+    assert read_run_to_resume(killed(["01"], [], parameters=parameters)).parameters == parameters
+
+
 def test_the_record_of_a_killed_run_can_be_loaded_for_resuming(killed: Callable[..., Path]) -> None:
     folder = killed(["01", "02", "03", "04"], ["01", "02"])
     parent = read_run_to_resume(folder)
