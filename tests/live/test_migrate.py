@@ -78,9 +78,9 @@ def app(lab, statement):
     return ask(lab, NODES[0], statement, at=WRITER)
 
 
-def killed_after(statement):
+def killed_after(statement, package=ROOT):
     """Return the environment of a run that is killed after a statement."""
-    return {**ENVIRONMENT, "PYTHONPATH": f"{ROOT}/tests/live/kill_hook:{ROOT}", "KILL_AFTER_SQL": statement}
+    return {**ENVIRONMENT, "PYTHONPATH": f"{ROOT}/tests/live/kill_hook:{package}", "KILL_AFTER_SQL": statement}
 
 
 def migrate(lab, source, stage, *options, env=ENVIRONMENT):
@@ -348,8 +348,13 @@ def test_a_migration_of_release_0_3_0_is_finished_despite_a_killed_cutover(lab, 
         release = Release("1ee201f", lab, tmp_path)
         try:
             migrate(lab, source, "replicate", env={**ENVIRONMENT, "PYTHONPATH": str(release.source)}).expect(0)
+            killed = killed_after("read_only = ON", package=release.source)
+            assert migrate(lab, source, "cutover", "--yes", env=killed).code != 0
         finally:
             shutil.copytree(ROOT / "notebooks", lab.home / "notebooks", dirs_exist_ok=True)
+        assert source.root("SELECT @@read_only, @@event_scheduler") == [(1, "OFF")]
+        migrate(lab, source, "cutover", "--yes").refused(3, "SET GLOBAL event_scheduler = ON")
+        source.root("SET GLOBAL read_only = OFF, event_scheduler = ON")
         with ordering(lab, source):
             assert migrate(lab, source, "cutover", "--yes", env=killed_after("read_only = ON")).code != 0
             assert source.root("SELECT @@read_only") == [(1,)]

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.sql.schema import KINDS
@@ -98,6 +99,25 @@ def _fence_source(target: Target, members: Sequence[Source], fences: Mapping[str
     return stopped_at, final[0]
 
 
+def _refuse_unrecorded_fence(source: Source, progress: MigrationProgress) -> None:
+    """Refuse a source on which a killed cutover of release 0.3.0 may have turned off the event scheduler.
+
+    That release did not record whether the scheduler was on, so only the user knows whether the events should run.
+    """
+    begun_by_release = progress.objects is None
+    has_enabled_events = any(progress.event_statuses.values())
+    is_fenced = source.variables["read_only"] != "OFF" and source.variables["event_scheduler"] == "OFF"
+    if begun_by_release and has_enabled_events and is_fenced:
+        raise WorldError(
+            "an interrupted cutover may have turned off the source's event scheduler",
+            where=str(source.address),
+            seen="the source is read-only, and has enabled events that do not run",
+            next="on each server of the source, run SET GLOBAL read_only = OFF, and if its events should run, "
+            "SET GLOBAL event_scheduler = ON; then repeat the command",
+            code=Code.MIGRATION_REFUSED,
+        )
+
+
 def _prepare(target: Target, progress: MigrationProgress) -> MigrationProgress:
     """Copy the events and compare everything, while the source still accepts writes."""
     with open_source(target.book) as source:
@@ -105,6 +125,7 @@ def _prepare(target: Target, progress: MigrationProgress) -> MigrationProgress:
         statuses = progress.event_statuses
         # An interrupted cutover may already have disabled the events.
         if not progress.fences:
+            _refuse_unrecorded_fence(source, progress)
             statuses = statuses | event_statuses(source)
         # The events cannot run yet, because the event scheduler starts only when the cluster becomes writable.
         # Galera aborts the replica's transaction if an event is created in the same database.
