@@ -55,7 +55,7 @@ def check_ci_image(dist: Path, tmp_path: Path, docker: Any) -> None:
 def test_make_release_builds_signed_artifacts_and_a_working_ci_image(tmp_path: Path, docker_engine: Any) -> None:
     clone, dist = tmp_path / "clone", tmp_path / "clone" / "dist"
     key = tmp_path / "key"
-    made = sh(f"git clone -q {ROOT} {clone} && ssh-keygen -q -t ed25519 -N '' -C maker -f {key}", tmp_path)
+    made = sh(f"git clone -q --no-tags {ROOT} {clone} && ssh-keygen -q -t ed25519 -N '' -C maker -f {key}", tmp_path)
     assert made.returncode == 0, made.stderr
     who = {f"GIT_{who}_{what}": "maker" for who in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}
     # Right after a release, the changelog has no unreleased entries.
