@@ -22,6 +22,7 @@ def translated(files):
         if tls := config.pop("tls", None):
             config |= {**tls["defaults"], "verify_incoming_rpc": True, "verify_server_hostname": True}
             del config["ports"]["grpc_tls"]
+            del config["peering"]
             config["ports"]["https"] = REAL_PORT
         if tokens := config.get("acl", {}).get("tokens"):
             tokens["default"] = tokens.pop("dns")
