@@ -81,7 +81,8 @@ def states(lab: Lab) -> set[str]:
 def assert_renewed(lab: Lab) -> None:
     """Assert that the cluster is healthy, and that another run changes nothing."""
     assert states(lab) == {"Synced"}
-    assert "expired" not in lab.book("status").expect(0).out
+    status = lab.book("status").expect(0).out
+    assert "expired" not in status.replace(str(lab.home), "")
     lab.book("verify").expect(0)
     lab.book("run").expect(0)
     assert lab.summary()["changes"] == 0
