@@ -104,10 +104,10 @@ def _refuse_unrecorded_fence(source: Source, progress: MigrationProgress) -> Non
 
     That release did not record whether the scheduler was on, so only the user knows whether the events should run.
     """
-    begun_by_release = progress.objects is None
+    begun_by_0_3_0 = progress.objects is None
     has_enabled_events = any(progress.event_statuses.values())
     is_fenced = source.variables["read_only"] != "OFF" and source.variables["event_scheduler"] == "OFF"
-    if begun_by_release and has_enabled_events and is_fenced:
+    if begun_by_0_3_0 and has_enabled_events and is_fenced:
         raise WorldError(
             "an interrupted cutover may have turned off the source's event scheduler",
             where=str(source.address),
