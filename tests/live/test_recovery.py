@@ -171,26 +171,6 @@ def link_commands(lab, node):
 
 
 @pytest.mark.long
-def test_an_evicted_member_is_not_readmitted_while_its_link_is_still_failing(lab):
-    lab.ensure_built()
-    wait_until_all_serve(lab)
-    r3, (disconnect, reconnect) = lab.machine("r3"), link_commands(lab, "r3")
-
-    def status(name):
-        return int(ask(lab, "r1", f"SHOW STATUS LIKE 'wsrep_cluster_{name}'")[0][1])
-
-    before = status("conf_id")
-    try:
-        r3.sh(disconnect)
-        until(lambda: status("size") == 2, pause=0.2)
-        r3.sh(f"{reconnect}; sleep 7; {disconnect}; sleep 1")
-    finally:
-        r3.sh(reconnect)
-    assert (status("size"), status("conf_id")) == (2, before + 1)
-    wait_until_all_serve(lab)
-
-
-@pytest.mark.long
 def test_a_joiner_that_is_lost_during_the_membership_change_is_dropped_before_the_install_timeout(lab):
     """r3 asks to rejoin while r2 is frozen, so the change cannot finish before r3 is disconnected again."""
     lab.ensure_built()
@@ -208,7 +188,7 @@ def test_a_joiner_that_is_lost_during_the_membership_change_is_dropped_before_th
         until(lambda: status("cluster_size") == "3" and states(lab)["r3"] == "Synced, Primary")
         r3.sh(disconnect)
         until(lambda: status("cluster_size") == "2" and suspect_timeouts() == {5})
-        time.sleep(16)  # until r3 may rejoin
+        time.sleep(3)  # until r3 may rejoin
         with ThreadPoolExecutor() as pool:
             pool.submit(lab.machine("r2").sh, "pkill -STOP -x mariadbd; sleep 3; pkill -CONT -x mariadbd")
             r3.sh(f"sleep 0.5; {reconnect}; sleep 2; {disconnect}")

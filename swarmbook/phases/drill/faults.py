@@ -299,7 +299,8 @@ FAULTS: Mapping[str, Fault] = {
         seconds=110,
         symptoms="Writes pause, and the writer may change.",
         automatic_recovery="The cluster tolerates interruptions shorter than `evs.suspect_timeout`. "
-        "After a longer interruption, the other members elect a new writer.",
+        "After a longer interruption, the other members elect a new writer. "
+        "Consecutive pauses can add up to more than 15 s.",
         manual_action="Repair the network link.",
     ),
     "leader": Fault(
