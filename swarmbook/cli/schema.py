@@ -24,6 +24,8 @@ def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> N
             given[name] = os.path.relpath(value, home())
         elif isinstance(value, tuple):
             given[name] = list(value)
+    if "migrate_dump" in given:  # A stage in the parameter file belongs to another migration.
+        given.setdefault("migrate_stage", "assess")
     params = params_from_record({**params.model_dump(), **given}, "the command line")
     if command == "alter" or params.migrate_dump or params.migrate_stage != "assess":
         require_machines(params, command)
@@ -70,6 +72,11 @@ def migrate(params: Params, **options: Any) -> None:
     moves the writes to the cluster or `abandon` ends the migration. After a cutover, `back` returns the writes to the
     source. The command runs notebook 14.
     """
+    dump = options["migrate_dump"] or params.migrate_dump
+    if dump and (options["migrate_from"] or options["migrate_stage"] == "assess"):
+        from swarmbook.phases.migrate.dump_import import dump_conflict_error
+
+        raise dump_conflict_error(dump)
     _run_notebook("migrate", params, options)
 
 
@@ -97,7 +104,7 @@ def alter(params: Params, **options: Any) -> None:
     """Change the schema without a long write pause.
 
     Instant and short statements run directly. An index is built on one member at a time, and other long changes run
-    on a copy, which is compared with the original. A statement that has no safe method is refused unless --max-pause
-    allows it. The command runs notebook 15.
+    on a copy, which is compared with the original. Any other long statement is refused unless --max-pause
+    allows it. A change that would give the members different rows is always refused. The command runs notebook 15.
     """
     _run_notebook("alter", params, options)

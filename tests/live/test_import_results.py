@@ -40,6 +40,19 @@ def test_a_script_gets_the_ids_collation_and_cascades_of_a_standalone_server(clu
     assert app(cluster, "SELECT * FROM box") == []
 
 
+def test_a_dump_does_not_take_the_place_of_a_requested_source_or_stage(cluster):
+    script = "CREATE TABLE t (id INT PRIMARY KEY); INSERT t SET id = 1;"
+    source = "me@127.0.0.1:1"
+    for options in (["--stage", "assess"], ["--stage", "cutover"], ["--from", source]):
+        load(cluster, script, *options).refused(2, "migration-refused")
+    earlier = {"migrate_dump": "dump.sql", "migrate_from": [source], "migrate_stage": "copy"}
+    cluster.book("migrate", **earlier).refused(2, "migration-refused")
+    assert app(cluster, "SHOW TABLES") == []
+    cluster.book("migrate", "--dump", "dump.sql", **earlier).expect(0)
+    assert everywhere(cluster, "SELECT id FROM t").split() == ["1"]
+    load(cluster, script, "--stage", "copy").expect(0)
+
+
 def test_a_database_without_options_gets_the_servers_collation(cluster):
     script = (
         "DROP DATABASE app; CREATE DATABASE app; USE app; CREATE TABLE t (s CHAR(1) PRIMARY KEY); INSERT t SET s = 1;"

@@ -54,8 +54,21 @@ def _refusal_error(what: str, where: object, next: str) -> UsageError:
     return UsageError(f"{what}; nothing was changed", where=str(where), next=next, code=Code.MIGRATION_REFUSED)
 
 
+def dump_conflict_error(dump: str) -> UsageError:
+    """Return the refusal of a request that names a dump, and also a source server or its stage."""
+    return _refusal_error(
+        "a dump cannot be combined with a source server or a stage",
+        dump,
+        "repeat the command without --dump and migrate_dump; or, to import the dump, without the source and the stage",
+    )
+
+
 def _read(book: Book) -> _ImportState:
     params = book.params
+    stage = params.migrate_stage
+    copies_the_dump = stage == "copy" and not params.migrate_from
+    if stage != "assess" and not copies_the_dump:
+        raise dump_conflict_error(params.migrate_dump)
     file = book.cluster.root / Path(params.migrate_dump).expanduser()
     database = next(iter(params.migrate_databases), params.mariadb_database)
     contents = scan_dump(file, database)
