@@ -31,9 +31,12 @@ from swarmbook.cli.common import (
 from swarmbook.cli.run import record_options
 from swarmbook.cli.shipped import copy_to
 from swarmbook.components.backup.repository import contents_of, repository_address
+from swarmbook.components.backup.restic import Contents
+from swarmbook.model.archive import Segment
 from swarmbook.model.phases import PhaseId
-from swarmbook.model.pitr import coverage_of
+from swarmbook.model.pitr import coverage_of, format_time
 from swarmbook.model.registry import Kind, phase_numbers
+from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params, params_from_record
 from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
@@ -123,28 +126,47 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     params = read_params(_unpack(kit.for_new_cluster(name), given))
     owner = f"{original}/{params.mariadb_cluster_name}"
     with open_book(params) as book:
-        contents = contents_of(book, required=True, days=0)
-    backups = (
-        [snapshot for snapshot in contents.snapshots if snapshot.complete and snapshot.owner == owner]
-        if contents
-        else []
-    )
-    if not contents or not backups:
+        contents = contents_of(book, required=True, days=0) or Contents()
+    backup = select_snapshot(contents.snapshots, "latest", owner)
+    if backup is None:
         raise OutOfOrder(
             f"the repository has no backup of {owner}",
             where=params.backup_repository,
             next="repeat the command with -p backup_repository=ADDRESS",
         )
-    latest = next((each.latest for each in coverage_of(backups[-1:], contents.segments, owner) if each.segments), "")
+    overrides, _ = parse_overrides(given)
+    target = overrides.get("restore_to") or _end_of_archive(backup, contents.segments)
     before_database = [number for number in phase_numbers(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         exit_with(built)
-    overrides, _ = parse_overrides(given)
-    target = overrides.get("restore_to") or latest
     values = {"restore_cluster": original, "restore_to": target, "recovery_began": began}
     params = params_from_record({**params.model_dump(), **values}, "the recovery kit")
     restore = [*with_services(COMMAND_NOTEBOOKS["restore"], params), PhaseId.RECOVERY_REPORT]
     exit_with(Session(params, restore, "restore-kit", **options).run())
+
+
+def _end_of_archive(backup: Snapshot, segments: Sequence[Segment]) -> str:
+    """Return the latest target that can be restored from a backup; empty if it has no binary logs.
+
+    Raises:
+        OutOfOrder: The archive has commits that the backup lacks, but they are dated before it. Either a clock was
+            wrong, or the cluster discarded those commits.
+    """
+    coverage = next(iter(coverage_of([backup], segments, backup.owner)), None)
+    if coverage is None:
+        return ""
+    if coverage.segments:
+        return coverage.latest
+    own = [each for each in segments if (each.owner, each.history) == (backup.owner, backup.history)]
+    if own and own[-1].position > coverage.number:
+        end = format_time(own[-1].until or own[-1].time)
+        raise OutOfOrder(
+            "the latest backup is dated after commits that it lacks; a clock may have been wrong",
+            where=f"backup {backup.short_id}",
+            next=f"to replay the archive on an earlier backup, repeat the command with -p restore_to='{end}'; "
+            f"or, to omit those commits, with -p restore_to='{coverage.latest}'",
+        )
+    return ""
 
 
 def _unpack(kit: kits.RecoveryKit, given: Sequence[str]) -> str:

@@ -11,6 +11,7 @@ from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import describe_gtid_range
 from swarmbook.model.checks import Check
 from swarmbook.model.pitr import coverage_of
+from swarmbook.model.snapshots import in_commit_order
 from swarmbook.phases.restore.probe import data_directory_probe
 
 
@@ -51,6 +52,6 @@ def gap_warning(contents: Contents, owner: str) -> list[Check]:
             seen=f"{describe_gtid_range(coverage.source, coverage.gap)}; the commits after the gap cannot be replayed",
             ok=True,
         )
-        for coverage in coverage_of(contents.snapshots, contents.segments, owner)[-1:]
+        for coverage in coverage_of(in_commit_order(contents.snapshots), contents.segments, owner)[-1:]
         if coverage.gap
     ]
