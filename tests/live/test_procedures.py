@@ -6,7 +6,10 @@ import time
 import pytest
 import yaml
 
+from swarmbook.components.backup.restic import read_contents
+
 from .pages import commands_of, type_commands
+from .test_backup import restic, snapshots
 from .test_endpoint import NODES, WRITER, container, writer
 from .test_recovery import recover_from
 from .test_stalls import FOLDER, ONLY_HERE, app, lab, reader, rejoining, root  # noqa: F401
@@ -93,11 +96,24 @@ def test_a_restore_is_undone_although_a_node_lacks_the_replaced_data(cluster):
         assert root(cluster, node, "SELECT id FROM kept") == "1"
 
 
+def take_a_backup_with_a_future_date(cluster):
+    """Take a backup, and replace its data with a snapshot that has the same tags."""
+    cluster.book("backup").expect(0)
+    backups = [each for each in snapshots(cluster) if "swarmbook-backup" in each["tags"]]
+    data = [each for each in backups if "state=complete" not in each["tags"]][-1]
+    restic(cluster, "forget", data["id"])
+    restic(cluster, "backup", "--stdin", "--time=2099-01-01 12:00:00", "--tag", ",".join(data["tags"]), input=b"old")
+    latest = read_contents(snapshots(cluster)).snapshots[-1]
+    assert latest.complete and latest.time.year == 2099
+
+
 def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_computer(cluster, make_lab):
     new = make_lab(NODES)
     for folder in new.home.iterdir():
         shutil.rmtree(folder)
     new.call(["sh", "-c", "mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519"]).expect(0)
+    take_a_backup_with_a_future_date(cluster)
+    app(cluster, "CREATE TABLE between_the_backups (id INT PRIMARY KEY)")
     cluster.book("backup").expect(0)
     app(cluster, "INSERT INTO kept VALUES (7, 'archived')")
     gtid = app(cluster, "SELECT @@gtid_binlog_pos")[0][0].split(",")[0]
@@ -111,3 +127,9 @@ def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_compute
     type_commands(new, commands_of("disaster-recovery.md", "Rebuild a lost cluster", names), HOME=str(new.home))
     assert ask(new, NODES[0], "SELECT id FROM kept", at=WRITER) == [(7,)]
     assert "restore_to" not in yaml.safe_load((new.home / "params" / f"{new.name}.yaml").read_text())
+
+    # Without a target, the whole archive is replayed.
+    new.swarmbook("cancel", f"params/{new.name}.yaml", "--yes").expect(0)
+    names["--as prod2"] = f"--as {new.name} --yes -p backup_repository={copy}"
+    type_commands(new, commands_of("disaster-recovery.md", "Rebuild a lost cluster", names), HOME=str(new.home))
+    assert ask(new, NODES[0], "SELECT id FROM kept", at=WRITER) == [(7,), (8,)]
