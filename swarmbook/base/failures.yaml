@@ -161,9 +161,11 @@ approval-spent:
 plan-no-longer-holds:
   title: The cluster changed after the plan was created
   codes: [plan-mismatch]
-  means: The run stopped before making a change that is not in the plan.
+  means: The run stopped before making a change that is not in the plan. This also happens on an unchanged cluster if the `want` method of your own step uses the time or random values.
   fix: |
     Run `swarmbook plan PARAMS --out plan.json`, review the plan, and apply it with `swarmbook run PARAMS --plan plan.json`.
+
+    If a step's `want` method uses the time or random values, first move them to its `apply` method.
   test: tests/live/test_book.py::test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume
 
 cluster-not-there:
@@ -241,7 +243,7 @@ node-taken-out:
 gate-closed:
   title: A rolling change stopped at a health check
   codes: [gate-closed]
-  means: Before each node is changed, all nodes and services must be ready, all members must be Synced without flow control, and the swarm managers and Consul servers must be healthy. These conditions were not met within `wait_timeout`. The next node was not changed.
+  means: Before each node is changed, all nodes and services must be ready, all members must be Synced without flow control, and the swarm managers and Consul servers must be healthy. Every member's agent must also respond, and report no lag, stalled commits or fault such as a full disk. These conditions were not met within `wait_timeout`. The next node was not changed.
   fix: |
     Fix the problem that `swarmbook status PARAMS` shows. Then repeat the command, which resumes where it stopped.
   test: tests/live/test_rolling.py::test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it
@@ -263,7 +265,7 @@ recovery-undecided:
 
     If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Its replacement reads the position again.
 
-    A member with an unknown position may have commits that the others lack. Copy its data directory before you choose a different member, because a full state transfer (SST) will replace its data.
+    A member with an unknown position may have commits that the others lack. If you choose a different member, the cluster continues without those commits. The member with the unknown position moves its data to a `forked-TIME` directory before its full state transfer (SST), unless an earlier transfer was interrupted. See `docs/divergence.md`.
   test: tests/live/test_recovery.py::test_a_member_sets_aside_commits_that_a_forced_recovery_discarded
 
 drill-needs-lab:
@@ -295,9 +297,9 @@ members-not-synced:
 engine-not-there:
   title: No Docker Engine is available on the control host
   codes: [engine-not-there]
-  means: The control host needs Docker to build the images and to run lab machines. swarmbook connects to `DOCKER_HOST` if it is set, and to the default socket otherwise. When run as root on Debian or Ubuntu, swarmbook installs and starts Docker itself.
+  means: The control host needs Docker to build the images and to run lab machines. swarmbook connects to `DOCKER_HOST` if it is set, and otherwise uses the current Docker context. When run as root on Debian or Ubuntu, swarmbook installs and starts Docker itself.
   fix: |
-    Start Docker, or run `unset DOCKER_HOST`. Check your access with `docker info`.
+    Start Docker. To select the local engine, run `unset DOCKER_HOST DOCKER_CONTEXT` and `docker context use default`. Check your access with `docker info`.
   test: tests/live/test_no_lab.py::test_an_unreachable_engine_is_reported
 
 lab-of-another-folder:
@@ -661,9 +663,9 @@ too-many-connections:
 writer-not-synced:
   title: The new writer is not Synced
   codes: [writer-not-synced]
-  means: The chosen member is joining, is an SST donor, is disconnected, or did not catch up within 10 seconds. The writer has not changed.
+  means: The chosen member is joining, is an SST donor, is disconnected, or did not catch up within 10 seconds. A Synced member is also refused while it holds table locks, for example during a dump. The writer has not changed.
   fix: |
-    Wait until `swarmbook status PARAMS` shows the member as Synced, or choose a different member.
+    Wait until `swarmbook status PARAMS` shows the member as Synced and any dump on that member has finished, or choose a different member.
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
 
 dump-invalid:
@@ -694,9 +696,10 @@ source-writable:
 alter-refused:
   title: A schema change was refused
   codes: [alter-refused]
-  means: A statement is invalid, has failed its trial, or is neither short nor safe to copy. No statement has run.
+  means: A statement is invalid, has failed its trial, would give the members different rows, or is neither short nor safe to copy. The refused statement has not run. Some checks run immediately before each statement, so earlier statements may have been applied.
   fix: |
-    Correct the statement, or accept its write pause with `--max-pause`. See `docs/alter.md`.
+    Correct the problem that the error describes. If the only problem is a long write pause, you can accept the pause with `--max-pause`.
+    Then repeat the command, which skips the statements that have been applied. See `docs/alter.md`.
   test: tests/live/test_alter.py::test_a_plan_classifies_each_statement_and_changes_nothing
 
 member-evicted:

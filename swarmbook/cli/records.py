@@ -100,7 +100,7 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
     metavar="FILE",
     help=(
         "File that lists the trusted keys of operators and approvers. "
-        " [default: Git's gpg.ssh.allowedSignersFile and the cluster's allowed signers]"
+        " [default: required_approvers, Git's gpg.ssh.allowedSignersFile and the cluster's allowed signers]"
     ),
 )
 @click.option(
