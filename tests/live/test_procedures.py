@@ -1,5 +1,6 @@
 """The manual's emergency procedures work as written. test_takeover.py follows the procedure for a standby."""
 
+import re
 import shutil
 import time
 
@@ -90,7 +91,10 @@ def test_a_restore_is_undone_although_a_node_lacks_the_replaced_data(cluster):
     scale, run = start.strip().splitlines()
     set_aside = f"swarmbook ssh {NODES[2]} --sudo 'cd {FOLDER} && mv -T data replaced-2 && sync'"
     type_commands(cluster, [check, "set +e", swap, "set -e", set_aside, scale])
-    recover_from(cluster, NODES[0])
+    refusal = cluster.book("recover").refused(3, "recovery-undecided")
+    positions = {node: int(number) for node, number in re.findall(r"(\w+): [0-9a-f-]{36}:(\d+)", refusal.output)}
+    assert set(positions) == set(NODES[:2]), refusal
+    recover_from(cluster, max(positions, key=positions.get))
     type_commands(cluster, [run, backup])
     for node in NODES:
         assert root(cluster, node, "SELECT id FROM kept") == "1"
