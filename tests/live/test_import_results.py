@@ -44,9 +44,9 @@ def test_a_dump_does_not_take_the_place_of_a_requested_source_or_stage(cluster):
     script = "CREATE TABLE t (id INT PRIMARY KEY); INSERT t SET id = 1;"
     source = "me@127.0.0.1:1"
     for options in (["--stage", "assess"], ["--stage", "cutover"], ["--from", source]):
-        load(cluster, script, *options).refused(2, "migration-refused")
+        load(cluster, script, *options).refused(2, "migrate_dump")
     earlier = {"migrate_dump": "dump.sql", "migrate_from": [source], "migrate_stage": "copy"}
-    cluster.book("migrate", **earlier).refused(2, "migration-refused")
+    cluster.book("migrate", **earlier).refused(2, "migrate_dump")
     assert app(cluster, "SHOW TABLES") == []
     cluster.book("migrate", "--dump", "dump.sql", **earlier).expect(0)
     assert everywhere(cluster, "SELECT id FROM t").split() == ["1"]

@@ -28,7 +28,7 @@ def _stopped_error(table: SchemaObject, reason: str, code: Code) -> WorldError:
         "the table was not changed",
         where=str(table),
         seen=f"{table} was left unchanged: {reason}",
-        next="repeat the command",
+        next="remove the cause, and repeat the command" if code is Code.ALTER_REFUSED else "repeat the command",
         code=code,
     )
 
