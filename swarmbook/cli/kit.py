@@ -30,9 +30,8 @@ from swarmbook.cli.common import (
 )
 from swarmbook.cli.run import record_options
 from swarmbook.cli.shipped import copy_to
-from swarmbook.components.backup.repository import contents_of, repository_address
+from swarmbook.components.backup.repository import contents_of, repository_address, require_unambiguous_latest
 from swarmbook.components.backup.restic import Contents
-from swarmbook.model.archive import Segment
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import coverage_of, format_time
 from swarmbook.model.registry import Kind, phase_numbers
@@ -127,46 +126,56 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     owner = f"{original}/{params.mariadb_cluster_name}"
     with open_book(params) as book:
         contents = contents_of(book, required=True, days=0) or Contents()
-    backup = select_snapshot(contents.snapshots, "latest", owner)
-    if backup is None:
-        raise OutOfOrder(
-            f"the repository has no backup of {owner}",
-            where=params.backup_repository,
-            next="repeat the command with -p backup_repository=ADDRESS",
-        )
     overrides, _ = parse_overrides(given)
-    target = overrides.get("restore_to") or _end_of_archive(backup, contents.segments)
+    wanted = overrides.get("restore_snapshot", "latest")
+    backup = select_snapshot(contents.snapshots, wanted, owner)
+    if backup is None or backup.owner != owner:
+        option = "backup_repository=ADDRESS" if wanted == "latest" else "restore_snapshot=ID"
+        raise OutOfOrder(
+            f"the repository has no backup of {owner} that matches '{wanted}'",
+            where=params.backup_repository,
+            next=f"repeat the command with -p {option}",
+        )
+    target = overrides.get("restore_to", "")
+    if wanted == "latest" and not target:
+        require_unambiguous_latest(backup, contents.snapshots)
+        target = _end_of_archive(backup, contents)
     before_database = [number for number in phase_numbers(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         exit_with(built)
-    values = {"restore_cluster": original, "restore_to": target, "recovery_began": began}
+    values = {"restore_cluster": original, "restore_snapshot": wanted, "restore_to": target, "recovery_began": began}
     params = params_from_record({**params.model_dump(), **values}, "the recovery kit")
     restore = [*with_services(COMMAND_NOTEBOOKS["restore"], params), PhaseId.RECOVERY_REPORT]
     exit_with(Session(params, restore, "restore-kit", **options).run())
 
 
-def _end_of_archive(backup: Snapshot, segments: Sequence[Segment]) -> str:
+def _end_of_archive(backup: Snapshot, contents: Contents) -> str:
     """Return the latest target that can be restored from a backup; empty if it has no binary logs.
 
     Raises:
         OutOfOrder: The archive has commits that the backup lacks, but they are dated before it. Either a clock was
             wrong, or the cluster discarded those commits.
     """
+    segments = contents.segments
     coverage = next(iter(coverage_of([backup], segments, backup.owner)), None)
     if coverage is None:
         return ""
     if coverage.segments:
         return coverage.latest
     own = [each for each in segments if (each.owner, each.history) == (backup.owner, backup.history)]
-    if own and own[-1].position > coverage.number:
-        end = format_time(own[-1].until or own[-1].time)
-        raise OutOfOrder(
-            "the latest backup is dated after commits that it lacks; a clock may have been wrong",
-            where=f"backup {backup.short_id}",
-            next=f"to replay the archive on an earlier backup, repeat the command with -p restore_to='{end}'; "
-            f"or, to omit those commits, with -p restore_to='{coverage.latest}'",
-        )
-    return ""
+    if not own or own[-1].position <= coverage.number:
+        return ""
+    last = own[-1]
+    advice = f"to omit those commits, repeat the command with -p restore_to='{coverage.latest}'"
+    bases = coverage_of(contents.snapshots, own, backup.owner)
+    if any(base.segments and base.last >= last.position for base in bases):
+        end = format_time(last.until or last.time)
+        advice += f"; or, to replay them on an earlier backup, with -p restore_to='{end}'"
+    raise OutOfOrder(
+        "the latest backup is dated after commits that it lacks; a clock may have been wrong",
+        where=f"backup {backup.short_id}",
+        next=advice,
+    )
 
 
 def _unpack(kit: kits.RecoveryKit, given: Sequence[str]) -> str:
@@ -186,6 +195,7 @@ def _unpack(kit: kits.RecoveryKit, given: Sequence[str]) -> str:
     params_from_record(values, "the recovery kit")
     # In the file, the target of this recovery would also apply to every later restore.
     values.pop("restore_to", None)
+    values.pop("restore_snapshot", None)
     text = yaml.safe_dump(values, sort_keys=False)
     # Copy the sample files first, because one of them may be named after the cluster. The loop below then sees the
     # conflict, and gives the kit's parameter file another name.

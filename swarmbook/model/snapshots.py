@@ -226,6 +226,22 @@ def select_snapshot(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> S
     return matches[0] if len(matches) == 1 else None
 
 
+def possibly_later_backup(latest: Snapshot, snapshots: Sequence[Snapshot], now: datetime) -> Snapshot | None:
+    """Return a backup that may have been taken after ``latest``, the choice of :func:`select_snapshot`.
+
+    A later date with fewer commits means that either a clock was wrong or the machines were rolled back. Only a date in
+    the future shows that it was the clock. Such a backup cannot be compared with those of another history.
+    """
+    own = [backup for backup in snapshots if backup.complete and backup.owner == latest.owner]
+    past = [backup for backup in own if backup.time <= now]
+    if not past:
+        return None
+    last = past[-1]
+    if latest.time > now:
+        return last if last.history != latest.history else None
+    return last if last.time > latest.completed_at else None
+
+
 def retained_snapshots(policy: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     """Return the backups that a policy such as ``7 daily, 4 weekly`` keeps.
 

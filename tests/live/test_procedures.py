@@ -100,15 +100,14 @@ def test_a_restore_is_undone_although_a_node_lacks_the_replaced_data(cluster):
         assert root(cluster, node, "SELECT id FROM kept") == "1"
 
 
-def take_a_backup_with_a_future_date(cluster):
+def take_a_backup_with_a_wrong_date(cluster, year):
     """Take a backup, and replace its data with a snapshot that has the same tags."""
     cluster.book("backup").expect(0)
     backups = [each for each in snapshots(cluster) if "swarmbook-backup" in each["tags"]]
     data = [each for each in backups if "state=complete" not in each["tags"]][-1]
     restic(cluster, "forget", data["id"])
-    restic(cluster, "backup", "--stdin", "--time=2099-01-01 12:00:00", "--tag", ",".join(data["tags"]), input=b"old")
-    latest = read_contents(snapshots(cluster)).snapshots[-1]
-    assert latest.complete and latest.time.year == 2099
+    restic(cluster, "backup", "--stdin", f"--time={year}-01-01 12:00:00", "--tag", ",".join(data["tags"]), input=b"old")
+    assert any(each.complete and each.time.year == year for each in read_contents(snapshots(cluster)).snapshots)
 
 
 def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_computer(cluster, make_lab):
@@ -116,7 +115,7 @@ def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_compute
     for folder in new.home.iterdir():
         shutil.rmtree(folder)
     new.call(["sh", "-c", "mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519"]).expect(0)
-    take_a_backup_with_a_future_date(cluster)
+    take_a_backup_with_a_wrong_date(cluster, 2099)
     app(cluster, "CREATE TABLE between_the_backups (id INT PRIMARY KEY)")
     cluster.book("backup").expect(0)
     app(cluster, "INSERT INTO kept VALUES (7, 'archived')")
@@ -137,3 +136,35 @@ def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_compute
     names["--as prod2"] = f"--as {new.name} --yes -p backup_repository={copy}"
     type_commands(new, commands_of("disaster-recovery.md", "Rebuild a lost cluster", names), HOME=str(new.home))
     assert ask(new, NODES[0], "SELECT id FROM kept", at=WRITER) == [(7,), (8,)]
+
+
+def test_the_user_names_the_backup_if_either_of_two_may_be_the_latest(make_lab):
+    old = make_lab(["k1"], mariadb_binlog_days=1, backup_keep="")
+    new = make_lab(["k1"])
+    old.book("run").expect(0)
+    ask(old, "k1", "CREATE TABLE kept (id INT PRIMARY KEY)")
+    ask(old, "k1", "INSERT INTO kept VALUES (1)")
+    old.book("backup").expect(0)
+    ask(old, "k1", "INSERT INTO kept VALUES (2)")
+    take_a_backup_with_a_wrong_date(old, 2020)
+    misdated, chosen = read_contents(snapshots(old)).snapshots
+
+    key = new.home / "key"
+    kit = new.home / "prod.kit"
+    new.call(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(key)]).expect(0)
+    old.book("export-kit", "--to", f"{key}.pub", "--out", str(kit)).expect(0)
+    restore_kit = ["restore-kit", str(kit), "-i", str(key), "--as", new.name, "--yes"]
+    for refusal in (
+        old.book("restore", "--yes"),
+        old.book("restore", "--only", "app", "--yes"),
+        new.swarmbook(*restore_kit),
+    ):
+        refusal.expect(2)
+        assert misdated.short_id in refusal.output and chosen.short_id in refusal.output
+    assert ask(old, "k1", "SELECT id FROM kept") == [(1,), (2,)]
+    old.book("cancel", "--yes").expect(0)
+
+    new.swarmbook(*restore_kit, "-p", f"restore_snapshot={chosen.short_id}").expect(0)
+    assert ask(new, "k1", "SELECT id FROM kept") == [(1,)]
+    for file in (new.home / "params").glob(f"{new.name}*.yaml"):
+        assert "restore_snapshot" not in yaml.safe_load(file.read_text())

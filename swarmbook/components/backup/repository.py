@@ -10,7 +10,7 @@ from pathlib import Path
 import filelock
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WorldError
+from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
@@ -18,7 +18,7 @@ from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.checks import Table
 from swarmbook.model.pitr import Refusal, parse_target, plan_restore
-from swarmbook.model.snapshots import Snapshot
+from swarmbook.model.snapshots import Snapshot, possibly_later_backup
 from swarmbook.state.ca_files import read_ca_file
 from swarmbook.state.cluster import Cluster
 
@@ -140,6 +140,20 @@ def describe_snapshot(snapshot: Snapshot) -> str:
     gtid = f", GTID {snapshot.gtid}" if snapshot.gtid else ""
     when = snapshot.time.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
     return f"{snapshot.short_id} of {snapshot.owner}, {when}, at {snapshot.position or 'an unknown position'}{gtid}"
+
+
+def require_unambiguous_latest(latest: Snapshot, snapshots: list[Snapshot]) -> None:
+    """Raise :class:`UsageError` if another backup may be more recent than ``latest``."""
+    other = possibly_later_backup(latest, snapshots, datetime.now(timezone.utc))
+    if other is not None:
+        raise UsageError(
+            "either of two backups may be the latest; a clock was wrong, or the machines were rolled back",
+            where=latest.owner,
+            wanted="dates that agree with the order of the backups",
+            seen=f"{describe_snapshot(latest)}; {describe_snapshot(other)}",
+            next="repeat the command with -p restore_snapshot=ID or -p restore_to=TIME",
+            code=Code.SNAPSHOT_UNKNOWN,
+        )
 
 
 def snapshots_table(snapshots: list[Snapshot]) -> Table:

@@ -26,7 +26,9 @@ def report(book: Book) -> list[Check]:
         lambda host: host.ask(data_directory_probe(params, host.name)), book.ready(params.members())
     )
     reached = next((directory.replayed_to for directory in directories.values() if directory.replayed_to), "")
-    last = reached or ("unknown" if params.restore_to else "the last commit in the backup; it has no binary logs")
+    last = reached or (
+        "unknown" if params.restore_to else "the last commit in the backup; no binary logs were replayed"
+    )
     return [
         Check("cluster", "recovered cluster", wanted="named", seen=original, ok=True),
         Check("cluster", "accepts writes", wanted="yes", seen="yes" if writable else "no", ok=writable),

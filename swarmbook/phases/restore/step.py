@@ -21,6 +21,7 @@ from swarmbook.components.backup.repository import (
     owner_of,
     repository_address,
     repository_of,
+    require_unambiguous_latest,
     snapshots_table,
 )
 from swarmbook.components.galera.data import create_folder_command, data_folder
@@ -144,6 +145,8 @@ class Restore(Step[RestoreState, DesiredRestore]):
             snapshot: Snapshot | None = replay_plan.base
         else:
             snapshot = select_snapshot(contents.snapshots, params.restore_snapshot, owner)
+            if snapshot and params.restore_snapshot == "latest" and not params.restore_to:
+                require_unambiguous_latest(snapshot, contents.snapshots)
         members = book.ready(params.members())
         if not members:
             raise OutOfOrder(

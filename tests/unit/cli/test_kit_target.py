@@ -39,7 +39,7 @@ def archive(first, last):
 
 
 def target_of(backups, segments):
-    return _end_of_archive(select_snapshot(backups, "latest", OWNER), segments)
+    return _end_of_archive(select_snapshot(backups, "latest", OWNER), Contents(backups, segments))
 
 
 def restored(target, backups, segments):
@@ -59,13 +59,18 @@ def test_an_old_backup_with_a_future_date_hides_neither_the_archive_nor_its_gap(
     assert len(gap_warning(Contents(backups, archive(25, 30)), OWNER)) == 1
 
 
-def test_a_backup_that_is_dated_after_commits_it_lacks_is_refused_with_targets_that_work():
-    backups = [backup(10, day=-1), backup(20, day=365)]
+@pytest.mark.parametrize(
+    ("earlier", "replays"),
+    [([backup(10, day=-1)], [("7-7-10", [30])]), ([backup(5, day=-1)], []), ([], [])],
+    ids=["an earlier backup", "a gap after the earlier backup", "no earlier backup"],
+)
+def test_a_backup_that_is_dated_after_commits_it_lacks_is_refused_with_targets_that_work(earlier, replays):
+    backups = [*earlier, backup(20, day=365)]
     segments = archive(11, 30)
     with pytest.raises(OutOfOrder) as refusal:
         target_of(backups, segments)
     targets = re.findall("restore_to='(.*?)'", refusal.value.next)
-    assert [restored(target, backups, segments) for target in targets] == [("7-7-10", [30]), ("7-7-20", [])]
+    assert [restored(target, backups, segments) for target in targets] == [("7-7-20", []), *replays]
 
 
 @pytest.mark.parametrize("segments", [[], archive(11, 20)])

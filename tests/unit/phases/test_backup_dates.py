@@ -9,7 +9,7 @@ import pytest
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.change import Action
 from swarmbook.model.pitr import expired_by_age
-from swarmbook.model.snapshots import Snapshot, select_snapshot
+from swarmbook.model.snapshots import Snapshot, possibly_later_backup, select_snapshot
 from swarmbook.phases.backup import step
 
 NOW = datetime.now(timezone.utc)
@@ -73,6 +73,26 @@ def test_a_backup_from_the_future_neither_counts_as_the_new_backup_nor_displaces
 )
 def test_the_latest_backup_has_the_most_commits_of_the_latest_history(snapshots, latest):
     assert select_snapshot(snapshots, "latest", OWNER).id == latest
+
+
+@pytest.mark.parametrize(
+    ("snapshots", "other"),
+    [
+        pytest.param([backup(10, days=-2), backup(9, days=-1)], "a9", id="rolled back"),
+        pytest.param([backup(3, days=-1, history="b"), backup(9, days=1)], "b3", id="future date, then a restore"),
+        pytest.param([backup(10, days=-2), backup(3, days=-1, history="b"), backup(9, days=1)], "b3", id="reordered"),
+        pytest.param([backup(10, days=-1), backup(9, days=1)], None, id="old backup with a future date"),
+        pytest.param([backup(9, days=-1), backup(10, days=1)], None, id="new backup with a future date"),
+        pytest.param([backup(9, days=1)], None, id="only future dates"),
+        pytest.param([backup(9, days=-2), backup(9, days=-1)], None, id="idle"),
+        pytest.param([backup(10, days=-2), backup(3, days=-1, history="b")], None, id="after a restore"),
+        pytest.param([replace(backup(10, days=-1), seconds=3600), backup(9, days=-0.99)], None, id="overlapping"),
+        pytest.param([backup(10, days=-2), replace(backup(9, days=-1), cluster="other")], None, id="another cluster"),
+    ],
+)
+def test_the_latest_backup_is_ambiguous_only_if_another_order_is_possible(snapshots, other):
+    found = possibly_later_backup(select_snapshot(snapshots, "latest", OWNER), snapshots, NOW)
+    assert getattr(found, "id", None) == other
 
 
 def test_the_backup_with_the_most_commits_never_expires_by_age():
