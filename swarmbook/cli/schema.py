@@ -14,6 +14,7 @@ from swarmbook.cli.common import example, exit_with, json_option, overrides_opti
 from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, params_from_record
+from swarmbook.params.overrides import parse_overrides
 
 
 def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> None:
@@ -24,7 +25,8 @@ def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> N
             given[name] = os.path.relpath(value, home())
         elif isinstance(value, tuple):
             given[name] = list(value)
-    if "migrate_dump" in given:  # A stage in the parameter file belongs to another migration.
+    if "migrate_dump" in given:  # A source or stage in the parameter file belongs to another migration.
+        given["migrate_from"] = []
         given.setdefault("migrate_stage", "assess")
     params = params_from_record({**params.model_dump(), **given}, "the command line")
     if command == "alter" or params.migrate_dump or params.migrate_stage != "assess":
@@ -72,6 +74,9 @@ def migrate(params: Params, **options: Any) -> None:
     moves the writes to the cluster or `abandon` ends the migration. After a cutover, `back` returns the writes to the
     source. The command runs notebook 14.
     """
+    overrides, _ = parse_overrides(click.get_current_context().params["given"])
+    for name in ("migrate_from", "migrate_stage"):
+        options[name] = options[name] or overrides.get(name)
     dump = options["migrate_dump"] or params.migrate_dump
     if dump and (options["migrate_from"] or options["migrate_stage"] == "assess"):
         from swarmbook.phases.migrate.dump_import import dump_conflict_error

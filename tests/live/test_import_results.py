@@ -45,12 +45,14 @@ def test_a_dump_does_not_take_the_place_of_a_requested_source_or_stage(cluster):
     source = "me@127.0.0.1:1"
     for options in (["--stage", "assess"], ["--stage", "cutover"], ["--from", source]):
         load(cluster, script, *options).refused(2, "migrate_dump")
+    for parameter in ("migrate_stage=assess", "migrate_stage=abandon", f"migrate_from=[{source}]"):
+        load(cluster, script, "-p", parameter).refused(2, "migrate_dump")
     earlier = {"migrate_dump": "dump.sql", "migrate_from": [source], "migrate_stage": "copy"}
     cluster.book("migrate", **earlier).refused(2, "migrate_dump")
     assert app(cluster, "SHOW TABLES") == []
     cluster.book("migrate", "--dump", "dump.sql", **earlier).expect(0)
     assert everywhere(cluster, "SELECT id FROM t").split() == ["1"]
-    load(cluster, script, "--stage", "copy").expect(0)
+    cluster.book("migrate", "--dump", "dump.sql", "--stage", "copy", **earlier).expect(0)
 
 
 def test_a_database_without_options_gets_the_servers_collation(cluster):
