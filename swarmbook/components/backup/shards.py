@@ -21,7 +21,7 @@ from swarmbook.base.secrets import Secret
 from swarmbook.base.text import shell_quoted
 from swarmbook.components.backup.restic import SNAPSHOT_TAGS, Contents, Restic, read_contents
 from swarmbook.model.archive import Segment
-from swarmbook.model.snapshots import snapshots_with_tag
+from swarmbook.model.snapshots import in_commit_order, snapshots_with_tag
 
 SHARD_SEGMENTS = 1000
 POINTER_TAG = "swarmbook-shard"
@@ -80,9 +80,8 @@ class ShardedRepository(Restic):
             return None
         main, pointers = listing
         now = datetime.now(timezone.utc)
-        bases = {
-            each.owner: each.time for each in main.snapshots if since and each.complete and each.completed_at <= since
-        }
+        earlier = [each for each in main.snapshots if since and each.complete and each.completed_at <= since]
+        bases = {each.owner: each.time for each in in_commit_order(earlier)}
         start = min(bases.values(), default=None)
         segments = list(main.segments)
         open_shard = ""

@@ -15,6 +15,7 @@ from swarmbook.components.backup.binlog import Reader
 from swarmbook.components.backup.fetch import read_segment
 from swarmbook.components.backup.repository import contents_to_restore
 from swarmbook.model.pitr import RecoveryTarget, plan_restore
+from swarmbook.model.snapshots import select_snapshot, tags_of
 from swarmbook.params import Params
 from swarmbook.phases.backup import step
 from swarmbook.testing.errors import raises
@@ -86,6 +87,20 @@ def test_old_shards_are_omitted_from_listings_and_can_be_deleted_once_empty(home
     assert not list(oldest.glob("data/*/*"))
     shutil.rmtree(oldest)
     assert repository.contents().segments == segments[9:] and not repository.check()
+
+
+def test_an_old_backup_with_a_later_date_hides_no_shard(home, repository):
+    fill_repository(home / "db", 12, 4, timedelta(hours=12))
+    contents = repository.contents()
+    first = contents.snapshots[0]
+    most_commits = replace(first, position=f"{first.history}:1000", token="most-commits")
+    (home / "data").write_text("data")
+    for part in (replace(most_commits, complete=False), most_commits):
+        tags = ",".join(tags_of(part))
+        repository._call_checked("backup", f"--time={first.time:%F %T}", "--tag", tags, str(home / "data"))
+    listed = repository.contents(datetime.now(timezone.utc))
+    assert select_snapshot(listed.snapshots, "latest", first.owner).token == "most-commits"
+    assert listed.segments == contents.segments
 
 
 def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, archiver, monkeypatch):
