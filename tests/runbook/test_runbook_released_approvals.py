@@ -11,6 +11,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
+from swarmbook import __version__
 from swarmbook.model.plan import read_plan
 from swarmbook.record.reader import read_record
 
@@ -35,7 +36,7 @@ def approve_and_run(version):
 
 
 @pytest.mark.slow
-def test_the_approved_runs_and_plans_of_the_last_release(tmp_path, monkeypatch):
+def test_the_approved_runs_and_plans_of_release_0_3_0(tmp_path, monkeypatch):
     archive = subprocess.run(["git", "archive", RELEASE, "swarmbook"], cwd=ROOT, capture_output=True)
     if archive.returncode:
         pytest.skip("the git history is missing; use a full clone, or run: git fetch --unshallow")
@@ -70,3 +71,10 @@ def test_the_approved_runs_and_plans_of_the_last_release(tmp_path, monkeypatch):
 
     approve_and_run(current)
     assert len(json.loads(current(AUDIT))["runs"]) == 3
+
+    # A plan that pins no files is refused even if it names the current version.
+    module = tmp_path / "swarmbook" / "__init__.py"
+    module.write_text(f"{module.read_text()}\n__version__ = {__version__!r}\n")
+    approve_and_run(released)
+    assert read_plan(plan).swarmbook == __version__
+    assert "swarmbook plan" in current(APPLY, 2)
