@@ -139,8 +139,8 @@ def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_compute
 
 
 def test_the_user_names_the_backup_if_either_of_two_may_be_the_latest(make_lab):
-    old = make_lab(["k1"], mariadb_binlog_days=1, backup_keep="")
-    new = make_lab(["k1"])
+    old = make_lab(["k1"], swarm_managers=1, mariadb_binlog_days=1, backup_keep="")
+    new = make_lab(["k1"], swarm_managers=1)
     old.book("run").expect(0)
     ask(old, "k1", "CREATE TABLE kept (id INT PRIMARY KEY)")
     ask(old, "k1", "INSERT INTO kept VALUES (1)")
