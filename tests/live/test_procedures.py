@@ -14,7 +14,7 @@ from .test_backup import restic, snapshots
 from .test_endpoint import NODES, WRITER, container, writer
 from .test_recovery import recover_from
 from .test_stalls import FOLDER, ONLY_HERE, app, lab, reader, rejoining, root  # noqa: F401
-from .writer import ask
+from .writer import SQL, ask
 
 pytestmark = pytest.mark.long
 SET_ASIDE = "Recover transactions from a `forked-TIME` directory"
@@ -139,7 +139,7 @@ def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_compute
 
 
 def test_the_user_names_the_backup_if_either_of_two_may_be_the_latest(make_lab):
-    old = make_lab(["k1"], swarm_managers=1, mariadb_binlog_days=1, backup_keep="")
+    old = make_lab(["k1"], swarm_managers=1, mariadb_port=SQL, mariadb_binlog_days=1, backup_keep="")
     new = make_lab(["k1"], swarm_managers=1)
     old.book("run").expect(0)
     ask(old, "k1", "CREATE TABLE kept (id INT PRIMARY KEY)")
