@@ -84,6 +84,7 @@ def test_make_release_builds_signed_artifacts_and_a_working_ci_image(tmp_path: P
 
     with zipfile.ZipFile(dist / wheel) as archive:
         assert any(name.endswith("share/man/man1/swarmbook-run.1") for name in archive.namelist())
+        assert not [name for name in archive.namelist() if "__pycache__" in name]
 
     # Run the checks that CONTRIBUTING.md describes for a release.
     check_ci_image(dist, tmp_path, docker_engine)
