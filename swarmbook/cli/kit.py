@@ -166,15 +166,16 @@ def _end_of_archive(backup: Snapshot, contents: Contents) -> str:
     if not own or own[-1].position <= coverage.number:
         return ""
     last = own[-1]
-    advice = f"to omit those commits, repeat the command with -p restore_to='{coverage.latest}'"
+    options = []
     bases = coverage_of(contents.snapshots, own, backup.owner)
     if any(base.segments and base.last >= last.position for base in bases):
         end = format_time(last.until or last.time)
-        advice += f"; or, to replay them on an earlier backup, with -p restore_to='{end}'"
+        options.append(f"with -p restore_to='{end}' to replay those commits on an earlier backup")
+    options.append(f"with -p restore_to='{coverage.latest}' to omit those commits")
     raise OutOfOrder(
         "the latest backup is dated after commits that it lacks; a clock may have been wrong",
         where=f"backup {backup.short_id}",
-        next=advice,
+        next="repeat the command " + "; or ".join(options),
     )
 
 

@@ -35,9 +35,9 @@ _PUBLIC_KEY = re.compile(r"age1[0-9a-z]{58}|(?<=\s)AAAA[0-9A-Za-z+/]{40,}")
 #: files are specific to the lost machines.
 _FILES_FOR_NEW_CLUSTER = re.compile(r"cluster/(secrets/.*password.*|pki/database/.*|kit/.*)|notebooks/.*")
 #: The parameters that a replacement cluster must not inherit. It must not touch the old machines, write to the old
-#: repository, or send the old cluster's alerts.
+#: repository, send the old cluster's alerts, or repeat one of its restores.
 _PARAMETERS_TO_RESET = re.compile(
-    r"hosts|private_addresses|with_backups|backup_node_.*|standby_of|alert_.*|sl_ssh_key_label"
+    r"hosts|private_addresses|with_backups|backup_node_.*|standby_of|alert_.*|sl_ssh_key_label|restore_.*"
 )
 
 

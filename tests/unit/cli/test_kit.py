@@ -13,7 +13,7 @@ from swarmbook.cli import main
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import load_params
 from swarmbook.state.cluster import Cluster
-from swarmbook.state.kit import is_exported, read_kit
+from swarmbook.state.kit import RecoveryKit, is_exported, read_kit
 
 PASSWORD = "Vo4ieghu8eeNgei"
 PARAMS = {
@@ -112,6 +112,12 @@ def test_a_new_cluster_inherits_the_passwords_from_a_kit_but_not_the_hosts_or_al
     assert [path for path in new.files if path.startswith("cluster/") and "/kit/" not in path] == [
         "cluster/secrets/galera-password"
     ]
+
+
+@pytest.mark.parametrize("target", [{"restore_to": "7-7-20"}, {"restore_snapshot": "0123abcd"}])
+def test_a_new_cluster_does_not_inherit_the_target_of_an_earlier_restore(target):
+    new = RecoveryKit({"cluster": "prod", **target}, {}).for_new_cluster("prod2")
+    assert new.parameters == {"cluster": "prod2"}
 
 
 def test_restore_kit_requires_a_new_cluster_name_and_new_hosts(kit, move_to):

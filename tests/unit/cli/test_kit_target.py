@@ -70,7 +70,7 @@ def test_a_backup_that_is_dated_after_commits_it_lacks_is_refused_with_targets_t
     with pytest.raises(OutOfOrder) as refusal:
         target_of(backups, segments)
     targets = re.findall("restore_to='(.*?)'", refusal.value.next)
-    assert [restored(target, backups, segments) for target in targets] == [("7-7-20", []), *replays]
+    assert [restored(target, backups, segments) for target in targets] == [*replays, ("7-7-20", [])]
 
 
 @pytest.mark.parametrize("segments", [[], archive(11, 20)])
