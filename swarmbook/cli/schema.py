@@ -26,8 +26,10 @@ def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> N
         elif isinstance(value, tuple):
             given[name] = list(value)
     if "migrate_dump" in given:  # A source or stage in the parameter file belongs to another migration.
-        given["migrate_from"] = []
         given.setdefault("migrate_stage", "assess")
+        # The default stage ignores the source. Keep it there, because it is part of the digest that `plan` prints.
+        if given["migrate_stage"] == "copy":
+            given["migrate_from"] = []
     params = params_from_record({**params.model_dump(), **given}, "the command line")
     if command == "alter" or params.migrate_dump or params.migrate_stage != "assess":
         require_machines(params, command)

@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from swarmbook.model.plan import read_plan
+
 from . import sources
 from .test_migrate import address, app, empty, everywhere, lab, root  # noqa: F401
 
@@ -53,6 +55,16 @@ def test_a_dump_does_not_take_the_place_of_a_requested_source_or_stage(cluster):
     cluster.book("migrate", "--dump", "dump.sql", **earlier).expect(0)
     assert everywhere(cluster, "SELECT id FROM t").split() == ["1"]
     cluster.book("migrate", "--dump", "dump.sql", "--stage", "copy", **earlier).expect(0)
+
+
+def test_the_plan_of_an_import_approves_it_although_the_parameters_name_a_source(cluster):
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY)")
+    load(cluster, "DROP TABLE t; CREATE TABLE t (id INT PRIMARY KEY); INSERT t SET id = 2;").refused(2, "DESTROY")
+    source = {"migrate_from": ["me@127.0.0.1:1"]}
+    cluster.book("plan", "--for", "migrate", "-p", "migrate_dump=dump.sql", "--out", "import.plan", **source).expect(0)
+    digest = read_plan(cluster.home / "import.plan").digest
+    cluster.book("migrate", "--dump", "dump.sql", "--approve", digest, **source).expect(0)
+    assert everywhere(cluster, "SELECT id FROM t").split() == ["2"]
 
 
 def test_a_database_without_options_gets_the_servers_collation(cluster):

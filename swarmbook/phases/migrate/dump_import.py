@@ -78,7 +78,7 @@ def _read(book: Book) -> _ImportState:
             "--database does not match the dump; nothing was changed",
             where=str(file),
             seen=f"databases in the dump: {', '.join(databases) or 'none'}",
-            next="use --database only for a dump that has no USE statement",
+            next="use --database, or the parameter migrate_databases, only for a dump that has no USE statement",
             code=Code.MIGRATION_REFUSED,
         )
     key = f"{contents.digest} {databases or sorted(contents.databases)}"
