@@ -848,7 +848,7 @@ snapshot-unknown:
   codes: [snapshot-unknown]
   means: The snapshot ID is unknown or ambiguous, the backup was interrupted, or the cluster has no backups yet.
   fix: |
-    The first step of notebook 27 lists the snapshots. Select a snapshot with `swarmbook restore PARAMS --snapshot ID`, or create one with `swarmbook backup PARAMS`.
+    The first step of notebook 27 lists the snapshots. Repeat the restore with `--snapshot ID`, or create a snapshot with `swarmbook backup PARAMS`.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another:
@@ -856,7 +856,7 @@ snapshot-of-another:
   codes: [snapshot-of-another]
   means: The snapshot's `cluster` or `mariadb_cluster_name` differs from yours. Nothing was changed.
   fix: |
-    To restore it anyway, name its cluster: `swarmbook restore PARAMS --snapshot ID --of CLUSTER`. For scheduled backups, set `backup_repository` to a repository that no other cluster uses.
+    To restore it anyway, repeat the restore with `--of CLUSTER`. For scheduled backups, set `backup_repository` to a repository that no other cluster uses.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another-series:
@@ -872,7 +872,7 @@ snapshot-damaged:
   codes: [snapshot-damaged]
   means: The snapshot is truncated, has a wrong checksum, or could not be prepared or replayed. The members were not stopped, the database was not changed, and the downloaded files were removed.
   fix: |
-    Restore a different snapshot with `swarmbook restore PARAMS --snapshot ID`. To check for further damage, run `restic -r REPOSITORY check --read-data`.
+    Choose a different snapshot, and repeat the restore with `--snapshot ID`. To check for further damage, run `restic -r REPOSITORY check --read-data`.
   test: tests/live/test_backup.py::test_a_damaged_snapshot_does_not_touch_the_database
 
 moment-outside:

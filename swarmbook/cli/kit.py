@@ -14,8 +14,9 @@ import yaml
 
 from swarmbook.api.selection import COMMAND_NOTEBOOKS, with_services
 from swarmbook.api.session import Session
-from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.base.files import write_atomic
+from swarmbook.base.hints import use_file
 from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import (
     example,
@@ -30,11 +31,12 @@ from swarmbook.cli.common import (
 )
 from swarmbook.cli.run import record_options
 from swarmbook.cli.shipped import copy_to
-from swarmbook.components.backup.repository import contents_of, repository_address, require_unambiguous_latest
+from swarmbook.components.backup.repository import contents_to_restore, repository_address, require_unambiguous_latest
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.phases import PhaseId
-from swarmbook.model.pitr import coverage_of, format_time
+from swarmbook.model.pitr import Refusal, coverage_of, format_time, parse_target
 from swarmbook.model.registry import Kind, phase_numbers
+from swarmbook.model.rundir import home
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params, params_from_record
 from swarmbook.params.overrides import parse_overrides
@@ -122,31 +124,54 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
             where="--as",
             next=f"repeat the command with --as {name}2",
         )
-    params = read_params(_unpack(kit.for_new_cluster(name), given))
-    owner = f"{original}/{params.mariadb_cluster_name}"
-    with open_book(params) as book:
-        contents = contents_of(book, required=True, days=0) or Contents()
+    existing_files = {each.name for each in (home() / "params").glob("*.yaml")}
+    params_file = _unpack(kit.for_new_cluster(name), given)
     overrides, _ = parse_overrides(given)
-    wanted = overrides.get("restore_snapshot", "latest")
-    backup = select_snapshot(contents.snapshots, wanted, owner)
-    if backup is None or backup.owner != owner:
-        option = "backup_repository=ADDRESS" if wanted == "latest" else "restore_snapshot=ID"
-        raise OutOfOrder(
-            f"the repository has no backup of {owner} that matches '{wanted}'",
-            where=params.backup_repository,
-            next=f"repeat the command with -p {option}",
-        )
-    target = overrides.get("restore_to", "")
-    if wanted == "latest" and not target:
-        require_unambiguous_latest(backup, contents.snapshots)
-        target = _end_of_archive(backup, contents)
+    try:
+        params = read_params(params_file)
+        requested = params_from_record({**params.model_dump(), **overrides}, "the command line")
+        target = _checked_target(requested, original)
+    except SwarmbookError:
+        # If the file stayed, the corrected command would have to write its parameters under another name.
+        if Path(params_file).name not in existing_files:
+            os.remove(params_file)
+        use_file("")
+        raise
     before_database = [number for number in phase_numbers(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         exit_with(built)
-    values = {"restore_cluster": original, "restore_snapshot": wanted, "restore_to": target, "recovery_began": began}
-    params = params_from_record({**params.model_dump(), **values}, "the recovery kit")
+    values = {"restore_cluster": original, "restore_to": target, "recovery_began": began}
+    params = params_from_record({**requested.model_dump(), **values}, "the recovery kit")
     restore = [*with_services(COMMAND_NOTEBOOKS["restore"], params), PhaseId.RECOVERY_REPORT]
     exit_with(Session(params, restore, "restore-kit", **options).run())
+
+
+def _checked_target(params: Params, original: str) -> str:
+    """Check that the repository can serve the recovery, and return its target; empty if no logs are replayed."""
+    owner = f"{original}/{params.mariadb_cluster_name}"
+    wanted = params.restore_snapshot
+    with open_book(params) as book:
+        contents = contents_to_restore(book, params.restore_to, owner)
+        backup = select_snapshot(contents.snapshots, wanted, owner)
+        if backup is None or backup.owner != owner:
+            option = "backup_repository=ADDRESS" if wanted == "latest" else "restore_snapshot=ID"
+            raise OutOfOrder(
+                f"the repository has no backup of {owner} that matches '{wanted}'",
+                where=params.backup_repository,
+                next=f"repeat the command with -p {option}",
+            )
+        if params.restore_to:
+            from swarmbook.phases.restore.step import plan_replay, unreachable_target_error
+
+            target = parse_target(params.restore_to)
+            plan = plan_replay(book, target, contents, owner)
+            if isinstance(plan, Refusal):
+                raise unreachable_target_error(plan, target, owner, repository_address(book), option="-p restore_to=")
+            return params.restore_to
+    if wanted != "latest":
+        return ""
+    require_unambiguous_latest(backup, contents.snapshots)
+    return _end_of_archive(backup, contents)
 
 
 def _end_of_archive(backup: Snapshot, contents: Contents) -> str:

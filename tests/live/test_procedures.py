@@ -7,6 +7,7 @@ import time
 import pytest
 import yaml
 
+from swarmbook.base.codes import Code
 from swarmbook.components.backup.restic import read_contents
 
 from .pages import commands_of, type_commands
@@ -119,13 +120,23 @@ def test_a_kit_and_a_copy_of_the_repository_rebuild_the_cluster_on_a_new_compute
     app(cluster, "CREATE TABLE between_the_backups (id INT PRIMARY KEY)")
     cluster.book("backup").expect(0)
     app(cluster, "INSERT INTO kept VALUES (7, 'archived')")
-    gtid = app(cluster, "SELECT @@gtid_binlog_pos")[0][0].split(",")[0]
+    time.sleep(3)  # A target time has a resolution of one second.
+    between = time.strftime("%FT%T", time.gmtime())
+    time.sleep(3)
     app(cluster, "INSERT INTO kept VALUES (8, 'after the target')")
     cluster.book("archive").expect(0)
     cluster.book("export-kit", "--to", f"{new.home}/.ssh/id_ed25519.pub", "--out", f"{new.home}/prod.kit").expect(0)
     cluster.book("cancel", "--yes").expect(0)
     copy = shutil.move(cluster.home / "backups" / cluster.name, new.home / "copy")
-    options = f"-p backup_repository={copy} -p restore_to={gtid}"
+
+    # A lost repository and a target beyond the archive are refused before any machine is created.
+    restore_kit = ["restore-kit", "prod.kit", "-i", ".ssh/id_ed25519", "--as", new.name, "--yes"]
+    assert new.swarmbook(*restore_kit).code != 0
+    too_late = new.swarmbook(*restore_kit, "-p", f"backup_repository={copy}", "-p", "restore_to=2098-01-01 12:00:00")
+    too_late.refused(2, Code.MOMENT_OUTSIDE.value, "-p restore_to=")
+    assert not list(new.home.glob(f"params/{new.name}*")) and not list(new.home.glob("runs/*/*"))
+
+    options = f"-p backup_repository={copy} -p restore_to={between}"
     names = {"--as prod2": f"--as {new.name} --yes {options}", "prod2": new.name}
     type_commands(new, commands_of("disaster-recovery.md", "Rebuild a lost cluster", names), HOME=str(new.home))
     assert ask(new, NODES[0], "SELECT id FROM kept", at=WRITER) == [(7,)]

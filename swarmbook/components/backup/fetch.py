@@ -223,7 +223,7 @@ def damaged_snapshot_error(snapshot: Snapshot, detail: str) -> WorldError:
         where=f"snapshot {snapshot.short_id}",
         wanted="a complete mariadb-backup stream",
         seen=detail,
-        next="restore another snapshot: swarmbook restore PARAMS --snapshot ID; use restic check to find other damage",
+        next="choose another snapshot, and repeat the restore with --snapshot ID; use restic check to find other damage",
         code=Code.SNAPSHOT_DAMAGED,
     )
 

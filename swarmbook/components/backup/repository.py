@@ -151,7 +151,7 @@ def require_unambiguous_latest(latest: Snapshot, snapshots: list[Snapshot]) -> N
             where=latest.owner,
             wanted="dates that agree with the order of the backups",
             seen=f"{describe_snapshot(latest)}; {describe_snapshot(other)}",
-            next="repeat restore with --snapshot ID, or restore-kit with -p restore_snapshot=ID",
+            next="repeat restore with --snapshot ID, or restore-kit with -p restore_snapshot=ID; neither replays binary logs",
             code=Code.SNAPSHOT_UNKNOWN,
         )
 

@@ -244,8 +244,8 @@ def _require_continuity(
         wanted="one unbroken history from the backup to the target",
         seen=actual,
         next=(
-            "restore a point after a later backup, or an earlier point: "
-            f"swarmbook restore PARAMS --to {plan.source}-{part.after}@{plan.base.history[:8]}"
+            "choose a point after a later backup; or, for an earlier point, "
+            f"repeat the restore with --to {plan.source}-{part.after}@{plan.base.history[:8]}"
         ),
         code=Code.MOMENT_BEHIND_GAP,
     )
@@ -263,7 +263,7 @@ def _apply(
         "--sync-binlog=0", "--max-allowed-packet=1G",
         "--innodb-flush-log-at-trx-commit=0", "--skip-slave-start", "--log-bin-trust-function-creators=ON",
     ]  # fmt: skip
-    next_action = "the database was not changed; to try another point in time: swarmbook restore PARAMS --to TIME"
+    next_action = "the database was not changed; to try another point in time, repeat the restore with --to TIME"
     start_server(book, host, name, image=image, folder=folder, options=options, next=next_action)
     for part in logs:
         result = host.run(
@@ -335,6 +335,6 @@ def _replay_error(node: str, output: str) -> WorldError:
         where=node,
         wanted="every transaction up to the target is applied exactly once",
         seen=mask(output.strip()[-_MAX_OUTPUT_CHARS:]) or "no output",
-        next="choose another point in time, or restore only the backup: swarmbook restore PARAMS",
+        next="repeat the restore with another point in time, or without one to restore only the latest backup",
         code=Code.SNAPSHOT_DAMAGED,
     )

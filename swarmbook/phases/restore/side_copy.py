@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
@@ -90,7 +89,7 @@ class RestoreCopy(Step[_CopyState, Params]):
             raise UsageError(
                 f"the database {_target_database(wanted)} already exists; nothing was changed",
                 where="restore_into",
-                next=f"choose a new name: swarmbook restore PARAMS --only {shlex.quote(wanted.restore_only)} --into NAME",
+                next="choose a new name, and repeat the restore with --into NAME",
             )
         require_free_space(
             {seen.node: seen.free - (2 * seen.replay_plan.size if seen.replay_plan else 0)}, seen.snapshot, {}
@@ -176,6 +175,6 @@ def _load(host: Host, params: Params, seen: _CopyState) -> None:
             f"the database {into} is incomplete; no other database was changed",
             where=host.name,
             seen=problem,
-            next=f"fix the cause; then: swarmbook restore PARAMS --only {shlex.quote(params.restore_only)} --into {shlex.quote(into)}",
+            next="fix the cause; then repeat the restore with the same options",
         )
     host.run(sql_command(seen.container, f"ALTER DATABASE `{into}` COMMENT '{_completion_comment(params, seen)}'"))

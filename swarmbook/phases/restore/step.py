@@ -24,6 +24,7 @@ from swarmbook.components.backup.repository import (
     require_unambiguous_latest,
     snapshots_table,
 )
+from swarmbook.components.backup.restic import Contents
 from swarmbook.components.galera.data import create_folder_command, data_folder
 from swarmbook.components.galera.members import running_containers_probe, service_name
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
@@ -105,6 +106,11 @@ def _index_of(book: Book, segment: Segment) -> bytes:
         return read_segment(repository_of(book), segment, Reader(segment.source)).index
 
 
+def plan_replay(book: Book, target: RecoveryTarget, contents: Contents, owner: str) -> RestorePlan | Refusal:
+    """Plan a point-in-time restore. This reads the repository, and needs no machines."""
+    return plan_restore(target, contents.snapshots, contents.segments, owner=owner, index_of=partial(_index_of, book))
+
+
 @look(hosts=0)
 def snapshots(book: Book) -> Table:
     """List the complete snapshots that can be restored."""
@@ -134,13 +140,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
         contents = contents_to_restore(book, params.restore_to, owner)
         replay_plan = None
         if params.restore_to:
-            replay_plan = plan_restore(
-                parse_target(params.restore_to),
-                contents.snapshots,
-                contents.segments,
-                owner=owner,
-                index_of=partial(_index_of, book),
-            )
+            replay_plan = plan_replay(book, parse_target(params.restore_to), contents, owner)
         if isinstance(replay_plan, RestorePlan):
             snapshot: Snapshot | None = replay_plan.base
         else:
@@ -317,7 +317,7 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
             where=seen.repository,
             wanted="the ID of a complete snapshot, or latest",
             seen=f"{seen.snapshots} swarmbook snapshots in the repository, across all clusters",
-            next="the first step of notebook 27 lists the snapshots; then: swarmbook restore PARAMS --snapshot ID",
+            next="the first step of notebook 27 lists the snapshots; then repeat the restore with --snapshot ID",
             code=Code.SNAPSHOT_UNKNOWN,
         )
     if snapshot.owner != wanted.owner:
@@ -326,7 +326,7 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
             where=seen.repository,
             wanted=wanted.owner,
             seen=describe_snapshot(snapshot),
-            next=f"to restore another cluster's snapshot: swarmbook restore PARAMS --snapshot {snapshot.short_id} --of CLUSTER",
+            next="to use another cluster's snapshot, repeat the restore with --of CLUSTER",
             code=Code.SNAPSHOT_OF_ANOTHER,
         )
     require_series(wanted.params.mariadb_version, snapshot, seen.repository)
@@ -360,7 +360,7 @@ def _stop_members(book: Book, services: list[str], nodes: list[str]) -> None:
         poll,
         timeout_s=max(_STOP_TIMEOUT_S, book.params.wait_timeout),
         where=", ".join(nodes),
-        next=f"swarmbook ssh {nodes[0]} docker ps; then: swarmbook restore PARAMS",
+        next=f"swarmbook ssh {nodes[0]} docker ps; then repeat the restore with the same options",
         first_s=0.2,
     )
 
@@ -376,13 +376,15 @@ def _move_datadir_aside(book: Book, name: str, aside: str) -> None:
     )
 
 
-def unreachable_target_error(refusal: Refusal, target: RecoveryTarget, owner: str, repository: str) -> UsageError:
-    """Build the error for a target that cannot be restored."""
+def unreachable_target_error(
+    refusal: Refusal, target: RecoveryTarget, owner: str, repository: str, *, option: str = "--to "
+) -> UsageError:
+    """Build the error for a target that cannot be restored. ``option`` precedes a target on the command line."""
     gap = refusal.obstacle is Obstacle.GAP
     next_action = _NEXT_COMMANDS.get(refusal.obstacle, "swarmbook backup PARAMS")
     if refusal.nearest:
         description = _NEAREST_LABELS.get(refusal.obstacle, "the latest point before it")
-        next_action = f"to restore {description}: swarmbook restore PARAMS --to {shell_quoted(refusal.nearest)}"
+        next_action = f"to restore {description}, repeat the command with {option}{shell_quoted(refusal.nearest)}"
     if refusal.obstacle in (Obstacle.AFTER_THE_END, Obstacle.AMBIGUOUS):
         next_action = f"if the cluster is running, run swarmbook archive PARAMS and try again; {next_action}"
     return UsageError(
