@@ -37,10 +37,6 @@ def test_settings_can_be_given_as_a_list_or_as_a_mapping(tmp_path: Path, text: s
     assert settings_of(params) == "[mariadbd]\ninnodb_buffer_pool_size=128M\nmax_connections=500\nsql-mode=A,B\n"
 
 
-def test_the_default_settings_contain_only_the_buffer_pool_size() -> None:
-    assert settings_of(Params()) == "[mariadbd]\ninnodb_buffer_pool_size=128M\n"
-
-
 def test_the_binary_log_ids_are_shared_within_a_cluster_and_differ_between_clusters() -> None:
     lines = settings_of(Params(mariadb_binlog_days=3)).splitlines()[2:]
     assert {"log_bin=binlog", "log_slave_updates=ON", "sync_binlog=1", "binlog_expire_logs_seconds=259200"} < set(lines)

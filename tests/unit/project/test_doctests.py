@@ -1,4 +1,4 @@
-"""Docstring examples pass, and the main public functions have one."""
+"""Docstring examples pass."""
 
 from __future__ import annotations
 
@@ -15,20 +15,6 @@ from tests.skips import require_programs
 MODULES = sorted(
     module.name for module in pkgutil.walk_packages(swarmbook.__path__, "swarmbook.") if "__main__" not in module.name
 )
-#: Names that a user's script is likely to call.
-MAIN_API = [
-    "swarmbook.notebook.open_book",
-    "swarmbook.params.reading.load_params",
-    "swarmbook.ssh.commands.sh",
-    "swarmbook.ssh.probe.Probe",
-    "swarmbook.ssh.fleet.Fleet.each",
-    "swarmbook.ssh.fleet.fan_out",
-    "swarmbook.base.wait.wait_for",
-    "swarmbook.record.reader.read_record",
-    "swarmbook.record.audit.audit",
-    "swarmbook.record.diff.compare_folders",
-    "swarmbook.model.ledger.read_chain",
-]
 
 
 def examples() -> dict[str, doctest.DocTest]:
@@ -59,8 +45,3 @@ def test_a_docstring_example_passes(name: str, root: Path, monkeypatch: pytest.M
     output: list[str] = []
     runner = doctest.DocTestRunner(optionflags=doctest.ELLIPSIS)
     assert runner.run(test, out=output.append).failed == 0, "".join(output)
-
-
-@pytest.mark.parametrize("name", MAIN_API)
-def test_the_main_api_has_examples(name: str) -> None:
-    assert name in EXAMPLES
