@@ -91,7 +91,7 @@ init-scripts-refused:
 settings-refused:
   title: A MariaDB setting is invalid or not allowed
   codes: [settings-refused]
-  means: MariaDB does not accept a setting in `mariadb_settings`, or the setting would weaken clustering, durability or access control. Settings are tested first, so no member was changed.
+  means: MariaDB does not accept a setting from `mariadb_settings` or another parameter, or the setting would weaken clustering, durability or access control. Settings are tested first, so no member was changed.
   fix: |
     Correct or remove the listed settings. To change the port, use the `mariadb_port` parameter instead.
   test: tests/live/test_book.py::test_custom_settings_are_validated_and_then_rolled_out

@@ -71,6 +71,11 @@ def temporary_server_script(params: Params, options: Sequence[str], include: str
         include: An option file that overrides the operator's settings.
     """
     lines = ["[mariadbd]", *custom_settings(params).values(), *([f"!include {include}"] if include else [])]
+    return server_script(lines, options)
+
+
+def server_script(lines: Sequence[str], options: Sequence[str]) -> Script:
+    """Build the script that runs a temporary server with these lines as its option file."""
     return sh(
         "printf '%s\\n' @{lines} > /tmp/own.cnf; exec mariadbd --defaults-file=/tmp/own.cnf @{options}",
         lines=lines,

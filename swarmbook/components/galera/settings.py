@@ -5,7 +5,7 @@ from __future__ import annotations
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.galera.exit_log import MAX_LOG_CHARS
-from swarmbook.components.galera.option_files import custom_settings, temporary_server_script
+from swarmbook.components.galera.option_files import custom_settings, server_script
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.components.galera.sizing import Sizes
 from swarmbook.components.galera.sql import VERIFY_SCHEMA
@@ -26,15 +26,13 @@ _STANDBY_SETTINGS = (
 )
 
 
-def validate_settings(host: Host, image: str, params: Params) -> None:
-    """Run a temporary server on a host to parse the settings, and raise UsageError if it rejects any."""
+def validate_settings(host: Host, image: str, option_file: str) -> None:
+    """Run a temporary server on a host to parse an option file, and raise UsageError if it rejects any setting."""
     result = host.run(
         sh(
             "docker run --rm --network none --entrypoint sh @{image} -c @{server} 2>&1 >/dev/null",
             image=image,
-            server=temporary_server_script(
-                params, [f"--innodb-buffer-pool-size={params.mariadb_buffer_pool}", "--verbose", "--help"]
-            ),
+            server=server_script(option_file.rstrip("\n").split("\n"), ["--verbose", "--help"]),
         ),
         check=False,
     )
@@ -45,7 +43,7 @@ def validate_settings(host: Host, image: str, params: Params) -> None:
             where=host.name,
             wanted="settings and values that MariaDB supports",
             seen="\n".join(errors) or result.stdout.strip()[-MAX_LOG_CHARS:] or f"exit {result.exit}",
-            next="correct mariadb_settings in the parameters",
+            next="correct mariadb_settings, or the parameter that sets the rejected option",
             code=Code.SETTINGS_REFUSED,
         )
 

@@ -112,11 +112,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
                 # Recompute the desired stack, because an image's full tag is known only after the build.
                 wanted = self.want(book, seen)
             operations = MemberOperations(book, wanted, seen)
-            if Action.CONFIG in todo and (
-                wanted.params.mariadb_settings or wanted.params.mariadb_buffer_pool != Params().mariadb_buffer_pool
-            ):
-                name, service = next(iter(wanted.services.items()))
-                validate_settings(book.fleet[name], str(service["image"]), wanted.params)
+            _validate_new_settings(book, wanted, changes)
             new_token = Action.TOKEN in todo
             self._create_swarm_objects(book, wanted, todo)
             operations.make_folders({c.host: c.path for c in todo.take(Action.MAKE_FOLDER)})
@@ -223,6 +219,14 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         return replace(
             known, members={name: known.members.get(name) or Member(image=True) for name in params.members()}
         )
+
+
+def _validate_new_settings(book: Book, wanted: GaleraStack, changes: list[Change]) -> None:
+    """Try each new option file on a temporary server, before any member gets it."""
+    for change in changes:
+        if change.action is Action.CONFIG:
+            name, service = next(iter(wanted.services.items()))
+            validate_settings(book.fleet[name], str(service["image"]), wanted.settings[change.name])
 
 
 def _network_exists_probe(network: str) -> Probe[bool]:
