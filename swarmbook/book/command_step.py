@@ -122,7 +122,7 @@ class _CommandStep(HostStep[_Outcome]):
         failing = [host for host, outcome in seen.items() if outcome.status]
         if self._fix:
             return [Change.custom(host, f"run: {self._fix}") for host in failing]
-        return [Change(host, Action.AWAIT_PERSON, (mask(self._instructions),)) for host in failing]
+        return [Change(host, Action.AWAIT_PERSON, details=[mask(self._instructions)]) for host in failing]
 
     def apply(self, book: Book, wanted: object, seen: dict[str, _Outcome], changes: list[Change]) -> None:
         if self._fix:

@@ -31,7 +31,7 @@ def cas_in_rotation(book: Book, *purposes: Purpose) -> tuple[Purpose, ...]:
 
 def plan_ca_replacements(purposes: Iterable[Purpose]) -> list[Change]:
     """Plan the remaining stages of the rotations that :func:`cas_in_rotation` returned."""
-    return [Change("cluster", Action.REPLACE_AUTHORITY, (purpose.value,)) for purpose in purposes]
+    return [Change("cluster", Action.REPLACE_AUTHORITY, name=purpose.value) for purpose in purposes]
 
 
 def advance(book: Book, *purposes: Purpose) -> bool:

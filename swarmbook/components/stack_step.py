@@ -118,18 +118,18 @@ class StackStep(Step[State, Desired]):
             if tags:
                 # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
                 image_names = tuple(tag.partition("-")[0] for tag in tags)
-                changes.append(Change(node, Action.IMAGES, image_names))
+                changes.append(Change(node, Action.IMAGES, names=image_names))
         changes += plan_labels(name, self.images(wanted.params), seen.labelled_nodes)
         changes += stack.plan_secrets(wanted.secrets, seen.secrets)
         changes += stack.plan_configs(wanted.configs, seen.configs)
         changes += [
-            Change("cluster", Action.DEPLOY, (f"{name}_{service}",))
+            Change("cluster", Action.DEPLOY, service=f"{name}_{service}")
             for service, spec in wanted.specs.items()
             if seen.specs.get(service) != spec
         ]
         changes = changes or self.plan_waits(wanted, seen)
         if obsolete := self.obsolete_secrets(wanted, seen):
-            changes.append(Change("cluster", Action.REMOVE_SECRETS, obsolete))
+            changes.append(Change("cluster", Action.REMOVE_SECRETS, names=obsolete))
         return changes
 
     def apply(self, book: Book, wanted: Desired, seen: State, changes: list[Change]) -> None:

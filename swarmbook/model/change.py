@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any
 
 from swarmbook.base.secrets import mask
-from swarmbook.model.change_fields import Field, Fields, values_by_field
+from swarmbook.model.change_fields import Field, Fields, FieldValue, fits, flatten, values_by_field
 
 __all__ = ["NEW_NODE", "WAITS", "Action", "Change", "Todo", "Word", "by_host", "refuse_unknown", "typed"]
 
@@ -236,24 +237,31 @@ WAITS = frozenset(
 )
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class Change(Fields):
     """One planned change.
 
     A step applies a change using only its ``things`` and the desired state, so it does exactly what was approved.
-    Read ``things`` through the fields that the action declares. Any other field raises AttributeError.
+    Pass and read ``things`` through the fields that the action declares.
 
     Example:
-        >>> change = Change("cluster", Action.GRANT, ("app", "shop", "SELECT", "INSERT"))
-        >>> change.user, change.database, change.privileges
-        ('app', 'shop', ('SELECT', 'INSERT'))
+        >>> change = Change("cluster", Action.GRANT, user="app", database="shop", privileges=["SELECT", "INSERT"])
+        >>> change.user, change.privileges
+        ('app', ('SELECT', 'INSERT'))
+        >>> change.things
+        ('app', 'shop', 'SELECT', 'INSERT')
 
     Args:
         host: A node's name, ``cluster`` for a cluster-wide change, or ``here`` for this computer.
         action: The kind of change.
-        things: The action's arguments, as described in :class:`Action`. They never contain a secret.
+        things: The values of the action's fields in order, as plans and records store them. They never contain a
+            secret. Too few or too many values cause a DeprecationWarning.
         word: The required confirmation; None if the change neither costs money nor destroys data.
         because: The reason, for display. It is ignored when changes are compared.
+        **fields: The action's fields by name, instead of ``things``.
+
+    Raises:
+        TypeError: A field is unknown to the action, is missing, or has the wrong type.
     """
 
     host: str
@@ -262,12 +270,27 @@ class Change(Fields):
     word: Word | None = None
     because: str = field(default="", compare=False)
 
-    def __post_init__(self) -> None:
-        if not isinstance(self.action, Action):
-            raise TypeError(f"not an Action: {self.action!r}; in your own steps, use Change.custom(host, description)")
-        if isinstance(self.things, str) or not all(isinstance(thing, str) for thing in self.things):
-            raise TypeError(f"things must be a tuple of strings: {self.things!r}")
-        object.__setattr__(self, "things", tuple(self.things))
+    def __init__(
+        self,
+        host: str,
+        action: Action,
+        things: tuple[str, ...] = (),
+        word: Word | None = None,
+        because: str = "",
+        **fields: FieldValue,
+    ) -> None:
+        if not isinstance(action, Action):
+            raise TypeError(f"not an Action: {action!r}; in your own steps, use Change.custom(host, description)")
+        if isinstance(things, str) or not all(isinstance(thing, str) for thing in things):
+            raise TypeError(f"things must be a tuple of strings: {things!r}")
+        if fields and things:
+            raise TypeError("pass either things or named fields, not both")
+        things = flatten(action._fields, fields) if fields else tuple(things)
+        if not fits(action._fields, things):
+            # This is not an error, because released calls and stored plans can have any number of values.
+            message = f"the action {action} has the fields ({', '.join(action.fields)}), but got {things}"
+            warnings.warn(message, DeprecationWarning, stacklevel=2)
+        vars(self).update(host=host, action=action, things=things, word=word, because=because)
 
     def _stored_value(self, name: str) -> str | list[str]:
         values = values_by_field(self.action._fields, self.things)
@@ -284,7 +307,7 @@ class Change(Fields):
             description: What will be done. Plans show it, and an approval covers exactly this text.
             destructive: Require the confirmation DESTROY.
         """
-        return cls(host, Action.CUSTOM, (mask(description),), Word.DESTROY if destructive else None)
+        return cls(host, Action.CUSTOM, details=[mask(description)], word=Word.DESTROY if destructive else None)
 
     @property
     def description(self) -> str:
@@ -292,16 +315,31 @@ class Change(Fields):
         return " ".join(self.things)
 
     def is_part_of(self, other: Change) -> bool:
-        """Tell whether ``other`` has the same action, host and confirmation, and all of these ``things``."""
-        same = (self.host, self.action, self.word) == (other.host, other.action, other.word)
-        return same and set(self.things) <= set(other.things)
+        """Tell whether an approval of ``other`` covers this change.
+
+        A list field may have fewer items. The host, action, confirmation and all other fields must be equal.
+        """
+        if (self.host, self.action, self.word) != (other.host, other.action, other.word):
+            return False
+        fields = self.action._fields
+        if not fits(fields, self.things) or not fits(fields, other.things):
+            return self.things == other.things
+        actual = values_by_field(fields, self.things)
+        approved = values_by_field(fields, other.things)
+        for declared in fields:
+            name = declared.name
+            covered = set(actual[name]) <= set(approved[name]) if declared.variadic else actual[name] == approved[name]
+            if not covered:
+                return False
+        return True
 
 
 def typed(word: Word, changes: Iterable[Change]) -> str:
     """Return the text that confirms these changes: the word and, for ``LOSE``, the amount that is lost.
 
     Example:
-        >>> typed(Word.LOSE, [Change("sw2", Action.RECOVER, ("a:7", "stopped", "17"), Word.LOSE)])
+        >>> change = Change("sw2", Action.RECOVER, position="a:7", state="stopped", transactions="17", word=Word.LOSE)
+        >>> typed(Word.LOSE, [change])
         'LOSE 17'
     """
     if word is not Word.LOSE:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar, overload
 
 T = TypeVar("T")
+FieldValue = str | int | Sequence[str]
 
 
 @dataclass
@@ -27,6 +28,19 @@ class Field(Generic[T]):
     def optional(self) -> Field[T]:
         """Return this field for an action whose changes may omit it."""
         return replace(self, required=False)
+
+    def to_things(self, value: FieldValue) -> list[str]:
+        """Return a value in its stored form, or raise TypeError if it has the wrong type."""
+        if self.variadic:
+            if not isinstance(value, list | tuple) or not all(isinstance(item, str) for item in value):
+                raise TypeError(f"{self.name} must be a list of strings: {value!r}")
+            return list(value)
+        expected = int if self.convert is int else str
+        if not isinstance(value, expected):
+            raise TypeError(f"{self.name} must be of type {expected.__name__}: {value!r}")
+        if not self.required and not value:
+            return []
+        return [value if isinstance(value, str) else str(value)]
 
     def __set_name__(self, owner: type, name: str) -> None:
         self.name = name
@@ -88,6 +102,35 @@ class Fields:
 
     def _stored_value(self, name: str) -> str | list[str]:
         raise NotImplementedError
+
+
+def fits(fields: Sequence[Field[Any]], things: Sequence[str]) -> bool:
+    """Tell whether every required field has a stored value, and every value has a field."""
+    minimum = sum(field.required and not field.variadic for field in fields)
+    unlimited = any(field.variadic for field in fields)
+    return len(things) >= minimum and (unlimited or len(things) <= len(fields))
+
+
+def flatten(fields: Sequence[Field[Any]], values: Mapping[str, FieldValue]) -> tuple[str, ...]:
+    """Convert named values to their stored form. An omitted list is empty.
+
+    Raises:
+        TypeError: A field is unknown, is missing, or has the wrong type.
+    """
+    if unknown := values.keys() - {field.name for field in fields}:
+        raise TypeError(f"unknown fields: {', '.join(sorted(unknown))}; expected ({', '.join(map(str, fields))})")
+    things: list[str] = []
+    omitted = ""
+    for field in fields:
+        if field.name not in values and field.required and not field.variadic:
+            raise TypeError(f"the field {field.name} is missing")
+        stored = field.to_things(values[field.name]) if field.name in values else []
+        if stored and omitted:  # The first value would be read back as the omitted field.
+            raise TypeError(f"the field {field.name} requires the field {omitted}")
+        if not stored and not field.variadic:
+            omitted = field.name
+        things += stored
+    return tuple(things)
 
 
 def values_by_field(fields: Sequence[Field[Any]], things: Sequence[str]) -> dict[str, str | list[str]]:

@@ -268,7 +268,7 @@ class Plan:
     def mismatch(self, phase: str, step: str, changes: Sequence[Change]) -> Mismatch:
         """Compare a step's changes with the plan. For a partial plan, report only the unapproved changes.
 
-        An approved change covers any change whose ``things`` are a subset of its own.
+        An approved change also covers its parts; see :meth:`Change.is_part_of`.
         """
         planned = self.step(phase, step)
         if planned is None:

@@ -88,7 +88,7 @@ class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
                     Change(
                         host,
                         Action.RENEW_IN_PLACE,
-                        (_holder_name(host, holder),),
+                        name=_holder_name(host, holder),
                         because=f"expiry date: {seen[host][holder]:%Y-%m-%d}",
                     )
                 )

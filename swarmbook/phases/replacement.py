@@ -121,7 +121,7 @@ class DiscardMachines(Step[Others, Params]):
                 next=f"stop the members first: swarmbook ssh {manager} docker service scale {services}; then run again",
                 code=Code.MEMBERS_NOT_SYNCED,
             )
-        return [Change(name, Action.REMOVE, (thing,), Word.CANCEL) for name, thing in seen.parts]
+        return [Change(name, Action.REMOVE, name=thing, word=Word.CANCEL) for name, thing in seen.parts]
 
     def apply(self, book: Book, wanted: Params, seen: Others, changes: list[Change]) -> None:
         with Todo(changes) as todo:

@@ -66,7 +66,7 @@ class BeginRotation(Step[frozenset[str], Sequence[PendingRotation]]):
 
     def plan(self, wanted: Sequence[PendingRotation], seen: frozenset[str]) -> list[Change]:
         return [
-            Change("cluster", Action.END_OVERLAP if due.revokes_old else Action.ROTATE, (due.name,))
+            Change("cluster", Action.END_OVERLAP if due.revokes_old else Action.ROTATE, name=due.name)
             for due in wanted
             if due.name not in seen
         ]

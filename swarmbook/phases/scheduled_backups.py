@@ -174,12 +174,12 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         name = backup_stack(wanted.params)
         account = seen.account.by_name.get(_LOGIN) if seen.account else None
         repository = seen.repository or params.backup_repository
-        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (repository,))]
+        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, repository=repository)]
         can_log_in = account is not None and not account.locked and account.hashes == {wanted.password_hash}
         if not can_log_in or seen.may_purge != bool(params.mariadb_binlog_max_mb):
-            changes.append(Change("cluster", Action.LOGIN, (_LOGIN, "a password over TLS, to take backups")))
+            changes.append(Change("cluster", Action.LOGIN, user=_LOGIN, method="a password over TLS, to take backups"))
         if surplus := sorted(set(seen.specs) - {*params.members(), *params.without}):
-            changes.append(Change("cluster", Action.REMOVE_SERVICES, tuple(f"{name}_{node}" for node in surplus)))
+            changes.append(Change("cluster", Action.REMOVE_SERVICES, names=tuple(f"{name}_{node}" for node in surplus)))
         return changes
 
     def prepare(self, book: Book, wanted: _DesiredState, seen: _CurrentState, todo: Todo) -> None:

@@ -123,7 +123,11 @@ def plan_declared(declared: Declarations, catalog: Catalog, logins: Mapping[str,
     """
     if declared.standby:
         return []
-    changes = [_change(Action.CREATE_DATABASE, name) for name in declared.databases if name not in catalog.databases]
+    changes = [
+        Change("cluster", Action.CREATE_DATABASE, database=name)
+        for name in declared.databases
+        if name not in catalog.databases
+    ]
     managed = {account.user for account in catalog.accounts if account.managed}
     for user in declared.grants:
         user_changes = _plan_grants(user, declared, catalog)
@@ -137,18 +141,14 @@ def plan_declared(declared: Declarations, catalog: Catalog, logins: Mapping[str,
                     next=f"choose another name, or declare the current password as {user}=env:NAME, or drop the "
                     "account; then: swarmbook run PARAMS --from 07",
                 )
-            user_changes.insert(0, _change(Action.MARK_LOGIN, user))
+            user_changes.insert(0, Change("cluster", Action.MARK_LOGIN, user=user))
         changes += user_changes
     # Do not drop an account that is a definer. Its views would break, and every write that fires one of its triggers
     # would fail.
     return changes + [
-        _change(Action.LOCK_LOGIN if account.definer else Action.DROP_USER, account.user)
+        Change("cluster", Action.LOCK_LOGIN if account.definer else Action.DROP_USER, user=account.user)
         for account in _undeclared_accounts(declared, catalog)
     ]
-
-
-def _change(action: Action, *details: str) -> Change:
-    return Change("cluster", action, details)
 
 
 def _actual_privileges(
@@ -163,7 +163,7 @@ def _actual_privileges(
 
 def _plan_grants(user: str, declared: Declarations, catalog: Catalog) -> list[Change]:
     actual, other = _actual_privileges(user, declared, catalog)
-    changes = [_change(Action.RESET_GRANTS, user, *other)] if other else []
+    changes = [Change("cluster", Action.RESET_GRANTS, user=user, privileges=other)] if other else []
     actual = {} if other else actual
     for database in sorted({*declared.grants[user], *actual}):
         expected = declared.grants[user].get(database, frozenset())
@@ -171,9 +171,10 @@ def _plan_grants(user: str, declared: Declarations, catalog: Catalog) -> list[Ch
         # Accept any superset of PRIVILEGES as ALL PRIVILEGES, because later MariaDB series add privileges.
         if ALL_PRIVILEGES in expected:
             current = expected if current >= PRIVILEGES else frozenset()
-        for action, privileges in ((Action.GRANT, expected - current), (Action.REVOKE, current - expected)):
-            if privileges:
-                changes.append(_change(action, user, database, *sorted(privileges)))
+        if missing := sorted(expected - current):
+            changes.append(Change("cluster", Action.GRANT, user=user, database=database, privileges=missing))
+        if surplus := sorted(current - expected):
+            changes.append(Change("cluster", Action.REVOKE, user=user, database=database, privileges=surplus))
     return changes
 
 

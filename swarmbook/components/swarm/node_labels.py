@@ -34,7 +34,7 @@ def labelled_nodes(engine: Engine, stack: str) -> frozenset[str]:
 
 def plan_labels(stack: str, nodes: Iterable[str], labelled: frozenset[str]) -> list[Change]:
     """Plan the label for each node that does not have it yet."""
-    return [Change(node, Action.LABEL, (label_of(stack),)) for node in nodes if node not in labelled]
+    return [Change(node, Action.LABEL, label=label_of(stack)) for node in nodes if node not in labelled]
 
 
 def apply_labels(book: Book, manager: str, changes: Iterable[Change]) -> None:

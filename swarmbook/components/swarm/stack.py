@@ -146,7 +146,7 @@ def remove_secrets(book: Book, manager: str, names: Iterable[str]) -> None:
 
 def plan_secrets(desired: Iterable[str], existing: Container[str]) -> list[Change]:
     """Plan the missing swarm secrets. The changes omit the hash, which differs each time a secret is generated."""
-    return [Change("cluster", Action.SECRET, (secret_base(name),)) for name in desired if name not in existing]
+    return [Change("cluster", Action.SECRET, name=secret_base(name)) for name in desired if name not in existing]
 
 
 def create_secrets(
@@ -168,7 +168,7 @@ def create_secrets(
 
 def plan_configs(desired: Iterable[str], existing: Container[str]) -> list[Change]:
     """Plan the missing swarm configs."""
-    return [Change("cluster", Action.CONFIG, (name,)) for name in desired if name not in existing]
+    return [Change("cluster", Action.CONFIG, name=name) for name in desired if name not in existing]
 
 
 def create_configs(

@@ -79,8 +79,16 @@ def _planned_change(seen: SchemaChange, analysis: Analysis, choice: Choice) -> C
         risks.append("runs again")
     details = (f"tables of up to {round_up(analysis.size / 1e6):,} MB", basis, *risks)
     # The plan shows only the beginning of the statement, so include the ID, which is a hash of the whole statement.
-    things = (item.id, text, choice.method, str(choice.pause_s), *details)
-    return Change("cluster", Action.ALTER, things, Word.DESTROY if risks else None)
+    return Change(
+        "cluster",
+        Action.ALTER,
+        label=item.id,
+        name=text,
+        method=choice.method,
+        seconds=choice.pause_s,
+        details=details,
+        word=Word.DESTROY if risks else None,
+    )
 
 
 def _tables_to_compare(target: Target, seen: SchemaChange, methods: dict[str, str]) -> list[str]:
@@ -161,15 +169,24 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
             raise refusal_error("alter_trial", "this change has no current trial", "repeat the command with --try")
         changes = []
         for copy in seen.state.unfinished_copies.values():
-            changes.append(Change("cluster", Action.REMOVE_COPY, (str(copy.table),)))
+            changes.append(Change("cluster", Action.REMOVE_COPY, table=str(copy.table)))
         for id, build in seen.state.unfinished_indexes.items():
-            things = (id, build.statement, ONLINE_INDEX, "1", "finishes an interrupted build")
-            changes.append(Change("cluster", Action.ALTER, things))
+            changes.append(
+                Change(
+                    "cluster",
+                    Action.ALTER,
+                    label=id,
+                    name=build.statement,
+                    method=ONLINE_INDEX,
+                    seconds=1,
+                    details=["finishes an interrupted build"],
+                )
+            )
         choices = choose_methods(seen.analyses, seen.trial, wanted.alter_max_pause)
         for analysis, choice in zip(seen.analyses, choices):
             changes.append(_planned_change(seen, analysis, choice))
         if not changes and _COMPARISON_ID in seen.state.journal:
-            changes.append(Change("cluster", Action.COMPARE, ("the members",)))
+            changes.append(Change("cluster", Action.COMPARE, name="the members"))
         return changes
 
     def apply(self, book: Book, wanted: Params, seen: SchemaChange | None, changes: list[Change]) -> SchemaChange:

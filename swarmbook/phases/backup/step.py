@@ -164,22 +164,24 @@ class TakeBackup(Step[RepositoryState, Params]):
         return book.params
 
     def plan(self, wanted: Params, seen: RepositoryState) -> list[Change]:
-        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, (seen.repository,))]
+        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, repository=seen.repository)]
         if seen.takes_backup and seen.current_backup is None:
-            changes.append(Change(seen.source, Action.BACKUP, (seen.repository,)))
+            changes.append(Change(seen.source, Action.BACKUP, repository=seen.repository))
         if wanted.with_backups:
             backups, segments = seen.expired_entries(wanted)
-            details = (str(len(segments)), *(each.short_id for each in backups))
-            return changes + ([Change("here", Action.EXPIRE_BACKUPS, details)] if backups or segments else [])
+            if backups or segments:
+                names = [backup.short_id for backup in backups]
+                changes.append(Change("here", Action.EXPIRE_BACKUPS, segments=len(segments), names=names))
+            return changes
         if not changes:
             return []
         if wanted.backup_keep:
-            changes.append(Change("here", Action.FORGET_BACKUPS, (wanted.backup_keep,)))
+            changes.append(Change("here", Action.FORGET_BACKUPS, options=wanted.backup_keep))
         if seen.superseded:
-            changes.append(Change("here", Action.REMOVE_MERGED, (str(len(seen.superseded)),)))
+            changes.append(Change("here", Action.REMOVE_MERGED, segments=len(seen.superseded)))
         # Remove the incomplete backups that a killed run may have left.
         incomplete = tuple(each.short_id for each in seen.own_backups if not each.complete)
-        return changes + ([Change("here", Action.REMOVE_BROKEN, incomplete)] if incomplete else [])
+        return changes + ([Change("here", Action.REMOVE_BROKEN, names=incomplete)] if incomplete else [])
 
     def apply(self, book: Book, wanted: Params, seen: RepositoryState, changes: list[Change]) -> None:
         restic = repository_of(book)

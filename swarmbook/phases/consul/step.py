@@ -150,24 +150,26 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             config = wanted.configs[name]
             _refuse_taken_ports(name, state, config)
             if not state.image:
-                changes.append(Change(name, Action.IMAGES, ("Consul's image",)))
+                changes.append(Change(name, Action.IMAGES, names=["Consul's image"]))
             stale = _stale_files(state, config, wanted.private[name])
             if stale:
-                changes.append(Change(name, Action.PUT_FILES, tuple(f"{FOLDER}/{file}" for file in sorted(stale))))
+                changes.append(
+                    Change(name, Action.PUT_FILES, paths=tuple(f"{FOLDER}/{file}" for file in sorted(stale)))
+                )
             role = "server" if config["server"] else "client"
             service = wanted.document["services"][role]["deploy"]["labels"][stack.SPEC_LABEL]
             if state.label != role:
-                changes.append(Change(name, Action.LABEL, (f"consul={role}",)))
+                changes.append(Change(name, Action.LABEL, label=f"consul={role}"))
             elif set(stale) - {PUBLIC_CA} and state.running:
-                changes.append(Change(name, Action.RESTART_AGENT, (state.running,)))
+                changes.append(Change(name, Action.RESTART_AGENT, service=state.running))
             elif not state.running and not state.drained and seen.specs.get(role) == service:
                 # The agent is deployed but not running, for example because its node has just restarted. Wait for it
                 # only if its service is unchanged, because a redeployment does its own waiting.
-                changes.append(Change(name, Action.AWAIT_AGENT, (f"{STACK}_{role}",)))
+                changes.append(Change(name, Action.AWAIT_AGENT, service=f"{STACK}_{role}"))
         for service, spec in wanted.document["services"].items():
             if seen.specs.get(service) != spec["deploy"]["labels"][stack.SPEC_LABEL]:
                 because = "its definition has changed" if service in seen.specs else ""
-                changes.append(Change("cluster", Action.DEPLOY, (f"{STACK}_{service}",), because=because))
+                changes.append(Change("cluster", Action.DEPLOY, service=f"{STACK}_{service}", because=because))
         # Install a new gossip key first: an agent is isolated if it starts with a key that the other agents lack. If
         # Consul does not report its keys, assume that a changed secret means a changed key.
         new_key = (
@@ -178,14 +180,14 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
         if seen.leader and new_key:
             changes.append(Change("cluster", Action.GOSSIP_KEY))
         if not seen.token_accepted:
-            changes.append(Change("cluster", Action.TOKEN, (_MANAGEMENT_ACL_NAME,)))
+            changes.append(Change("cluster", Action.TOKEN, name=_MANAGEMENT_ACL_NAME))
         for name, token in wanted.tokens.items():
             if token.fingerprint not in seen.token_fingerprints:
-                changes.append(Change("cluster", Action.TOKEN, (name,)))
+                changes.append(Change("cluster", Action.TOKEN, name=name))
             elif has_replaced_token(token, seen.token_fingerprints):
-                changes.append(Change("cluster", Action.REMOVE_TOKEN, (name,)))
+                changes.append(Change("cluster", Action.REMOVE_TOKEN, name=name))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
-            changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
+            changes.append(Change("cluster", Action.REMOVE_SECRETS, names=old))
         return changes + plan_ca_replacements(wanted.rotating_cas)
 
     def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:

@@ -92,45 +92,32 @@ def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
     changes = []
     services = tuple(sorted({service for installation in installations.values() for service in installation.services}))
     if services:
-        changes.append(Change("cluster", Action.REMOVE_SERVICES, services))
+        changes.append(Change("cluster", Action.REMOVE_SERVICES, names=services))
     for host, installation in installations.items():
         if installation.swarm:
             changes.append(Change(host, Action.LEAVE_SWARM))
         if installation.containers:
-            changes.append(Change(host, Action.REMOVE_CONTAINERS, _without_task_ids(installation.containers)))
+            changes.append(Change(host, Action.REMOVE_CONTAINERS, names=_without_task_ids(installation.containers)))
         if installation.volumes:
-            changes.append(Change(host, Action.REMOVE_VOLUMES, installation.volumes))
+            changes.append(Change(host, Action.REMOVE_VOLUMES, names=installation.volumes))
         if installation.data:
-            changes.append(Change(host, Action.REMOVE_DATA, (installation.data,)))
+            changes.append(Change(host, Action.REMOVE_DATA, path=installation.data))
         if installation.images:
-            changes.append(Change(host, Action.REMOVE_IMAGES, installation.images))
+            changes.append(Change(host, Action.REMOVE_IMAGES, names=installation.images))
         if installation.files:
             before = _state_to_restore(installation)
-            changes.append(
-                Change(
-                    host,
-                    Action.SET_BACK_ENGINE,
-                    (before.value, *(ENGINE_DATA_DIRS if before.is_absent_or_empty else ())),
-                )
-            )
-            changes.append(Change(host, Action.REMOVE_FILES, installation.files))
+            emptied = ENGINE_DATA_DIRS if before.is_absent_or_empty else ()
+            changes.append(Change(host, Action.SET_BACK_ENGINE, state=before.value, paths=emptied))
+            changes.append(Change(host, Action.REMOVE_FILES, paths=installation.files))
         if installation.host_rules:
-            changes.append(Change(host, Action.CLOSE_PORTS, installation.host_rules))
+            changes.append(Change(host, Action.CLOSE_PORTS, rules=installation.host_rules))
         if installation.firewall:  # Remove the firewall only after the services that it protects.
-            changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
+            changes.append(Change(host, Action.REMOVE_WALL, table=TABLE, paths=FILES))
         if installation.disk:
-            changes.append(
-                Change(
-                    host,
-                    Action.UNDO_LAYOUT,
-                    (installation.disk, *installation.disk_contents, *installation.user_objects),
-                )
-            )
+            contents = (*installation.disk_contents, *installation.user_objects)
+            changes.append(Change(host, Action.UNDO_LAYOUT, device=installation.disk, layers=contents))
         if installation.family:  # Remove the packages last, because the changes above need them.
             stay = "; ".join(f"{package} stays, {why}" for package, why in installation.retained_packages)
-            changes.append(
-                Change(
-                    host, Action.REMOVE_PACKAGES, (*installation.packages, *installation.repository_files), because=stay
-                )
-            )
+            names = (*installation.packages, *installation.repository_files)
+            changes.append(Change(host, Action.REMOVE_PACKAGES, names=names, because=stay))
     return [replace(change, word=Word.DESTROY) for change in changes]

@@ -69,7 +69,7 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
                 seen="; ".join(f"{node}: {agent.state}" for node, agent in seen.items()),
                 next="swarmbook run PARAMS --from 07",
             )
-        return [Change("cluster", Action.ELECT, (member_name(wanted, first),))]
+        return [Change("cluster", Action.ELECT, name=member_name(wanted, first))]
 
     def apply(self, book: Book, wanted: Params, seen: Mapping[str, AgentStatus], changes: list[Change]) -> None:
         with Todo(changes) as todo:

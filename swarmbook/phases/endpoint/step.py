@@ -145,7 +145,7 @@ class DeployEndpoint(StackStep[EndpointState, DesiredStack]):
 
     def plan_waits(self, wanted: DesiredStack, seen: EndpointState) -> list[Change]:
         return [
-            Change(node, Action.AWAIT_ENDPOINT, (endpoint_service(wanted.params, role),))
+            Change(node, Action.AWAIT_ENDPOINT, service=endpoint_service(wanted.params, role))
             for node, role, health in seen.containers()
             if health != "healthy"
         ]

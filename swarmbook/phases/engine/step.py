@@ -249,7 +249,7 @@ def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: EngineSta
     params = desired.params
     changes = []
     if not engine.version:
-        changes.append(Change(name, Action.INSTALL_ENGINE, (params.docker_source,)))
+        changes.append(Change(name, Action.INSTALL_ENGINE, source=params.docker_source))
     names = api_names(target.node)
     key_and_ca_match = (engine.authority.encode(), engine.key) == (
         desired.ca_bundle,
@@ -266,14 +266,14 @@ def _plan_node(desired: DesiredEngines, target: DesiredEngine, engine: EngineSta
         )
         why = reason or ("a new certificate was issued" if key_and_ca_match else "its key or CA does not match")
         because = why if engine.certificate else ""
-        changes.append(Change(name, Action.CERTIFICATE, tuple(names), because=because))
+        changes.append(Change(name, Action.CERTIFICATE, names=tuple(names), because=because))
     if engine.settings != target.settings:
-        changes.append(Change(name, Action.SETTINGS, (SETTINGS,)))
+        changes.append(Change(name, Action.SETTINGS, path=SETTINGS))
     if target.drop_in is None or engine.drop_in != target.drop_in:
         port = params.docker_api_port
         # Omit the address itself, which is unknown when planning for machines that do not exist yet.
         where = "loopback" if target.node.tunnelled(port) else "private address"
-        changes.append(Change(name, Action.LISTEN, (where, str(port))))
+        changes.append(Change(name, Action.LISTEN, addresses=[where], port=port))
     if not engine.enabled:
         changes.append(Change(name, Action.ENABLE))
     return changes

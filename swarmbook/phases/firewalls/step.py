@@ -107,21 +107,21 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
         for host, firewall in seen.items():
             if not wanted.enabled:
                 if firewall.installed:
-                    changes.append(Change(host, Action.REMOVE_WALL, (TABLE, *FILES)))
+                    changes.append(Change(host, Action.REMOVE_WALL, table=TABLE, paths=FILES))
                 continue
             _require_nftables(host, firewall)
             if why := _describe_drift(wanted.rules[host], firewall):
                 because = "" if not firewall.installed else why
-                changes.append(Change(host, Action.WALL, wanted.port_rules(), because=because))
+                changes.append(Change(host, Action.WALL, rules=wanted.port_rules(), because=because))
             required = wanted.host_rules.get(host, ())
             if missing := firewall.host_firewall.missing(required):
-                changes.append(Change(host, Action.OPEN_PORTS, tuple(missing)))
+                changes.append(Change(host, Action.OPEN_PORTS, rules=tuple(missing)))
             if stale := [
                 rule
                 for rule in firewall.host_firewall.swarmbook_rules
                 if firewall.host_firewall.manager and rule not in required
             ]:
-                changes.append(Change(host, Action.CLOSE_PORTS, tuple(stale)))
+                changes.append(Change(host, Action.CLOSE_PORTS, rules=tuple(stale)))
         return changes
 
     def apply(

@@ -107,15 +107,23 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
     def plan(self, wanted: DesiredAccounts, seen: Logins) -> list[Change]:
         locked = {name for name, login in seen.by_name.items() if login.locked}
         changes = [
-            Change("cluster", Action.LOGIN, (name, login.description), because="unlocks the account" * (name in locked))
+            Change(
+                "cluster",
+                Action.LOGIN,
+                user=name,
+                method=login.description,
+                because="unlocks the account" * (name in locked),
+            )
             for name, login in wanted.logins.items()
             if seen.by_name.get(name) != login
         ]
         # Plan a change for the new certificate, because generated files are saved only if the plan has a change.
         if wanted.new_admin_certificate:
-            changes.append(Change("here", Action.ISSUE, (wanted.new_admin_certificate,)))
+            changes.append(Change("here", Action.ISSUE, name=wanted.new_admin_certificate))
         changes += plan_declared(wanted.declared, seen.catalog, seen.by_name)
-        return changes + [Change("cluster", Action.REMOVE_LOGIN, (name,)) for name in _obsolete_accounts(wanted, seen)]
+        return changes + [
+            Change("cluster", Action.REMOVE_LOGIN, user=name) for name in _obsolete_accounts(wanted, seen)
+        ]
 
     def apply(self, book: Book, wanted: DesiredAccounts, seen: Logins, changes: list[Change]) -> None:
         with Todo(changes) as todo:

@@ -136,7 +136,7 @@ class ConvertTables(Step[PendingConversions, Params]):
                 next="drop the triggers and create them again after the conversion, or list the tables in mariadb_unreplicated",
                 code=Code.TABLES_NOT_REPLICATED,
             )
-        return [Change(seen.node, Action.CONVERT_TABLE, (name,)) for name in seen.tables]
+        return [Change(seen.node, Action.CONVERT_TABLE, table=name) for name in seen.tables]
 
     def apply(self, book: Book, wanted: Params, seen: PendingConversions, changes: list[Change]) -> None:
         with Todo(changes) as todo:

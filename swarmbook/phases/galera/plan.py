@@ -59,25 +59,25 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
             )
     _refuse_downgrade(params, members)
     changes = [
-        Change(name, Action.IMAGES, ("MariaDB's image",)) for name, member in members.items() if not member.image
+        Change(name, Action.IMAGES, names=["MariaDB's image"]) for name, member in members.items() if not member.image
     ]
     changes += stack.plan_secrets(desired.secrets, observed.secrets)
     changes += stack.plan_configs(desired.settings, observed.configs)
     if not observed.token:
-        changes.append(Change("cluster", Action.TOKEN, (consul_token_name(params.mariadb_cluster_name),)))
-    folder = (data_folder(params),)
-    changes += [Change(name, Action.MAKE_FOLDER, folder) for name, member in members.items() if not member.folder]
+        changes.append(Change("cluster", Action.TOKEN, name=consul_token_name(params.mariadb_cluster_name)))
+    folder = data_folder(params)
+    changes += [Change(name, Action.MAKE_FOLDER, path=folder) for name, member in members.items() if not member.folder]
     # Remove the markers that a failed bootstrap left. No member would accept them for a new bootstrap.
     serving = any(member.synced for member in members.values())
     changes += [
-        Change(name, Action.WITHDRAW_MARK, folder)
+        Change(name, Action.WITHDRAW_MARK, path=folder)
         for name, member in members.items()
         if member.has_marker or (member.restored and serving)
     ]
     # Update the member lists before any join, so that the others wait for the new member after an outage.
     listed = tuple(sorted(member_name(params, name) for name in (*members, *observed.left_out)))
     changes += [
-        Change(name, Action.LIST_MEMBERS, (*folder, *listed))
+        Change(name, Action.LIST_MEMBERS, path=folder, names=listed)
         for name, member in members.items()
         if member.member_list != listed
     ]
@@ -88,7 +88,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
             raise WorldError(
                 f"the database {params.mariadb_cluster_name} has served before, but no member has any data now",
                 where=", ".join(members),
-                wanted=f"the members' data in {folder[0]}",
+                wanted=f"the members' data in {folder}",
                 next="mount the members' disks, or restore a backup: swarmbook restore PARAMS. To start with an empty "
                 f"database instead, delete positions.json in the folder clusters/{desired.cluster}",
                 code=Code.NOBODY_SERVES,
@@ -117,7 +117,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     old = stack.replaced_secrets(observed.secrets, desired.secrets, retired_secrets(params.mariadb_cluster_name))
     # Keep the old secrets if a node is excluded from this run, because its service may still use them.
     if old and not observed.left_out:
-        changes.append(Change("cluster", Action.REMOVE_SECRETS, old))
+        changes.append(Change("cluster", Action.REMOVE_SECRETS, names=old))
     return changes + plan_ca_replacements(desired.rotating_cas)
 
 
@@ -143,7 +143,7 @@ def _series_sort_key(series: str) -> tuple[int, ...]:
     return tuple(int(part) for part in series.split(".") if part.isdecimal())
 
 
-def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, ...]) -> list[Change]:
+def _plan_startup(first: str, members: Mapping[str, Member], folder: str) -> list[Change]:
     """Plan how to start the cluster when no member is serving."""
     if not first:  # the bootstrap node is excluded from this run, and may have data
         raise no_serving_member_error(members)
@@ -151,7 +151,7 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, 
     if restored:
         if len(restored) > 1 or any(member.data for name, member in members.items() if name not in restored):
             raise no_serving_member_error(members)
-        return [Change(restored[0], Action.FOUND_RESTORED, (members[restored[0]].restored[:8],))]
+        return [Change(restored[0], Action.FOUND_RESTORED, snapshot=members[restored[0]].restored[:8])]
     first_member = members[first]
     others = {
         name: member for name, member in members.items() if name != first and (member.data or member.bootstrapped)
@@ -162,7 +162,7 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, 
     if unfinished and not others:
         # An unfinished bootstrap has no user data, because the accounts stay locked until it completes. Move its
         # datadir aside anyway, instead of deleting it.
-        return [Change(first, Action.SET_ASIDE, folder), Change(first, Action.BOOTSTRAP)]
+        return [Change(first, Action.SET_ASIDE, path=folder), Change(first, Action.BOOTSTRAP)]
     if first_member.bootstrapped and first_member.running and not others:
         return [Change(first, Action.AWAIT_FIRST)]
     if first_member.data or first_member.bootstrapped or others:
@@ -170,6 +170,6 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: tuple[str, 
         some_run = any(member.running for member in with_data)
         if len(with_data) > 1 and some_run and all(member.spec for member in with_data):
             # Only wait: the members resume automatically once all of them have reported their positions to each other.
-            return [Change("cluster", Action.REUNITE, (str(RESUME_TIMEOUT_S),))]
+            return [Change("cluster", Action.REUNITE, seconds=RESUME_TIMEOUT_S)]
         raise no_serving_member_error(members)
     return [Change(first, Action.BOOTSTRAP)]

@@ -187,11 +187,20 @@ class ImportDump(Step[_ImportState | None, Params]):
             return []
         changes = []
         if overwritten := tuple(map(str, seen.rehearsal.overwritten)):
-            changes.append(Change("cluster", Action.OVERWRITE, overwritten, Word.DESTROY))
+            changes.append(Change("cluster", Action.OVERWRITE, names=overwritten, word=Word.DESTROY))
         events = ", ".join(str(item) for item in seen.rehearsal.created if item.kind == "EVENT")
         note = f"unless they are disabled, these events start to run: {events}" if events else ""
-        things = (seen.file.name, seen.contents.digest, *sorted(seen.contents.databases))
-        return [*changes, Change("cluster", Action.IMPORT_DUMP, things, because=note)]
+        changes.append(
+            Change(
+                "cluster",
+                Action.IMPORT_DUMP,
+                name=seen.file.name,
+                label=seen.contents.digest,
+                databases=sorted(seen.contents.databases),
+                because=note,
+            )
+        )
+        return changes
 
     def apply(self, book: Book, wanted: Params, seen: _ImportState | None, changes: list[Change]) -> _ImportState:
         assert seen is not None and seen.rehearsal is not None

@@ -236,26 +236,35 @@ class Migrate(Step[MigrationState, Params]):
     def plan(self, wanted: Params, seen: MigrationState) -> list[Change]:
         stage = wanted.migrate_stage
         progress = seen.progress
-        things = (progress.source, *seen.details)
         if not progress.source:
             return []
         if stage == "abandon":
             note = "".join(seen.details)
-            return [Change("cluster", Action.ABANDON_MIGRATION, (progress.source,), Word.PROMOTE, because=note)]
+            return [
+                Change("cluster", Action.ABANDON_MIGRATION, source=progress.source, word=Word.PROMOTE, because=note)
+            ]
         if stage in ("cutover", "back"):
             if progress.stage == stage and progress.finished:
                 return []
-            return [Change("cluster", Action.CUT_OVER if stage == "cutover" else Action.GO_BACK, things, Word.PROMOTE)]
+            return [
+                Change(
+                    "cluster",
+                    Action.CUT_OVER if stage == "cutover" else Action.GO_BACK,
+                    source=progress.source,
+                    details=seen.details,
+                    word=Word.PROMOTE,
+                )
+            ]
         changes = []
         if seen.rehearsal:
             if overwritten := tuple(map(str, seen.rehearsal.overwritten)):
-                changes.append(Change("cluster", Action.OVERWRITE, overwritten, Word.DESTROY))
-            changes.append(Change("cluster", Action.COPY_DATABASES, things))
+                changes.append(Change("cluster", Action.OVERWRITE, names=overwritten, word=Word.DESTROY))
+            changes.append(Change("cluster", Action.COPY_DATABASES, source=progress.source, details=seen.details))
         elif progress.stage == "copy":
-            changes.append(Change("cluster", Action.COMPARE, (progress.source,)))
+            changes.append(Change("cluster", Action.COMPARE, name=progress.source))
         healthy = progress.compared is not None and all(check.ok for check in seen.checks)
         if stage == "replicate" and (seen.rehearsal or (progress.stage == stage and not healthy)):
-            changes.append(Change("cluster", Action.REPLICATE, (progress.source,)))
+            changes.append(Change("cluster", Action.REPLICATE, source=progress.source))
         return changes
 
     def apply(self, book: Book, wanted: Params, seen: MigrationState, changes: list[Change]) -> MigrationState | None:

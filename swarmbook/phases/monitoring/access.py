@@ -150,12 +150,12 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
 
     def plan(self, wanted: DesiredAccess, seen: AccessState) -> list[Change]:
         changes = [
-            Change("cluster", Action.TOKEN, (token.name,))
+            Change("cluster", Action.TOKEN, name=token.name)
             for token in wanted.tokens
             if not _has_current_token(token, seen)
         ]
         if seen.account.hash != wanted.password_hash:
-            changes.append(Change("cluster", Action.LOGIN, (LOGIN, _AUTHENTICATION_LABEL)))
+            changes.append(Change("cluster", Action.LOGIN, user=LOGIN, method=_AUTHENTICATION_LABEL))
         return changes
 
     def apply(self, book: Book, wanted: DesiredAccess, seen: AccessState, changes: list[Change]) -> None:

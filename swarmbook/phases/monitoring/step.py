@@ -111,7 +111,7 @@ class DeployMonitoring(StackStep[MonitoringState, DesiredMonitoring]):
 
     def plan_preparation(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Change]:
         return [
-            Change(node, Action.PUT_FILES, (_IDENTITY_FILE,))
+            Change(node, Action.PUT_FILES, paths=[_IDENTITY_FILE])
             for node, identity in wanted.identities.items()
             if seen.nodes.get(node, NodeServices()).identity != identity
         ]

@@ -99,7 +99,7 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
     def plan(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Change]:
         changes = plan_labels(wanted.stack, wanted.nodes, seen.labelled_nodes)
         if seen.spec != wanted.spec:
-            changes.append(Change("cluster", Action.DEPLOY, (f"{wanted.stack}_{_SERVICE_NAME}",)))
+            changes.append(Change("cluster", Action.DEPLOY, service=f"{wanted.stack}_{_SERVICE_NAME}"))
         return changes
 
     def apply(self, book: Book, wanted: DesiredAnchor, seen: AnchorState, changes: list[Change]) -> None:

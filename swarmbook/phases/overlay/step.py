@@ -190,8 +190,17 @@ class CreateOverlay(Step[OverlayState, Network]):
                 seen="ip xfrm state add or iptables failed",
                 next="run modprobe -a esp4 xt_policy xt_bpf, or install a kernel with these modules; or set overlay_encrypted: auto",
             )
-        encrypted = (_ENCRYPTED_OPTION,) if wanted.encrypted else ()
-        return [Change("cluster", Action.CREATE_NETWORK, (wanted.name, wanted.subnet, str(wanted.mtu), *encrypted))]
+        options = _ENCRYPTED_OPTION if wanted.encrypted else ""
+        return [
+            Change(
+                "cluster",
+                Action.CREATE_NETWORK,
+                name=wanted.name,
+                subnet=wanted.subnet,
+                mtu=wanted.mtu,
+                options=options,
+            )
+        ]
 
     def apply(self, book: Book, wanted: Network, seen: OverlayState, changes: list[Change]) -> None:
         with Todo(changes) as todo:

@@ -178,14 +178,17 @@ def _plan_disk(params: Params, name: str, target: DesiredDisk, disk: Disk) -> li
     device = disk.device
     changes = []
     if target.wipe:
-        changes.append(Change(name, Action.WIPE_DISK, (device, *disk.content), Word.DESTROY))
+        changes.append(Change(name, Action.WIPE_DISK, device=device, layers=disk.content, word=Word.DESTROY))
     if target.layers:
-        things: tuple[str, ...] = (device, layout.name, *target.layers)
+        begun = bool(disk.content) and not target.wipe
+        because = "finished" if begun else ""
         if disk.kernel is None and params.storage_layout == "auto":
             # Name only the device, because the layout depends on the kernel, which has not been probed yet.
-            things = (device,)
-        begun = bool(disk.content) and not target.wipe
-        changes.append(Change(name, Action.LAY_OUT, things, because="finished" if begun else ""))
+            changes.append(Change(name, Action.LAY_OUT, device=device, because=because))
+        else:
+            changes.append(
+                Change(name, Action.LAY_OUT, device=device, layout=layout.name, layers=target.layers, because=because)
+            )
     if not layout.options:
         return changes
     if disk.foreign_fstab_entry:
@@ -214,13 +217,13 @@ def _plan_disk(params: Params, name: str, target: DesiredDisk, disk: Disk) -> li
                 wanted="an empty directory",
                 next=f"Docker has already run on this host; log in, then remove or move its data: swarmbook ssh {name}",
             )
-        changes.append(Change(name, Action.MOUNT, (device, MOUNT_POINT)))
+        changes.append(Change(name, Action.MOUNT, device=device, path=MOUNT_POINT))
     elif not layout.has_mount_options(disk.options):
-        changes.append(Change(name, Action.REMOUNT, (device, layout.options)))
+        changes.append(Change(name, Action.REMOUNT, device=device, options=layout.options))
     elif disk.fstab != layouts.fstab_options(layout):
-        changes.append(Change(name, Action.FSTAB, (device, layouts.fstab_options(layout))))
+        changes.append(Change(name, Action.FSTAB, device=device, options=layouts.fstab_options(layout)))
     elif not disk.has_mount_dependency:
-        changes.append(Change(name, Action.GUARD, (device,)))
+        changes.append(Change(name, Action.GUARD, device=device))
     return changes
 
 

@@ -190,7 +190,7 @@ class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):
             if reason := wanted.reason_to_update(system):
                 changes.append(Change(host, Action.UPDATE, because=reason))
             if missing := wanted.missing_packages(host, system):
-                changes.append(Change(host, Action.INSTALL, missing))
+                changes.append(Change(host, Action.INSTALL, names=missing))
         return changes
 
     def apply(self, book: Book, wanted: DesiredSoftware, seen: Mapping[str, System], changes: list[Change]) -> None:

@@ -123,7 +123,7 @@ class ProvideSshKey(Step[SshKeyState, str]):
     def plan(self, wanted: str, seen: SshKeyState) -> list[Change]:
         if seen.exists or not seen.needed:
             return []
-        return [Change("here", Action.TAKE_KEY, (wanted,)) if wanted else Change("here", Action.GENERATE_KEY)]
+        return [Change("here", Action.TAKE_KEY, path=wanted) if wanted else Change("here", Action.GENERATE_KEY)]
 
     def apply(self, book: Book, wanted: str, seen: SshKeyState, changes: list[Change]) -> None:
         comment = f"swarmbook-{book.cluster.name}"
@@ -421,7 +421,7 @@ class CancelMachines(Step[tuple[str, ...], None]):
         return None
 
     def plan(self, wanted: None, seen: tuple[str, ...]) -> list[Change]:
-        return [Change("cluster", Action.REMOVE, (thing,), Word.CANCEL) for thing in seen]
+        return [Change("cluster", Action.REMOVE, name=thing, word=Word.CANCEL) for thing in seen]
 
     def apply(self, book: Book, wanted: None, seen: tuple[str, ...], changes: list[Change]) -> None:
         with Todo(changes) as todo:

@@ -118,17 +118,15 @@ class Recover(Step[Outage, Verdict]):
             Change(
                 wanted.chosen,
                 Action.RECOVER,
-                things=(
-                    str(chosen.position),
-                    "living" if wanted.promote_running else "stopped",
-                    *([lost] if lost else []),
-                ),
+                position=str(chosen.position),
+                state="living" if wanted.promote_running else "stopped",
+                transactions=lost,
                 word=Word.LOSE if lost else None,
                 because=wanted.why,
             )
         ]
         changes += [
-            Change(name, Action.REJOIN, ("all" if missing is None else str(missing),))
+            Change(name, Action.REJOIN, transactions="all" if missing is None else str(missing))
             for name, missing in wanted.behind.items()
         ]
         return changes

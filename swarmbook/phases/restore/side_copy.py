@@ -95,7 +95,15 @@ class RestoreCopy(Step[_CopyState, Params]):
             {seen.node: seen.free - (2 * seen.replay_plan.size if seen.replay_plan else 0)}, seen.snapshot, {}
         )
         source = " up to ".join(filter(None, [f"snapshot {seen.snapshot.short_id}", wanted.restore_to]))
-        return [Change(seen.node, Action.RESTORE_COPY, (wanted.restore_only, _target_database(wanted), source))]
+        return [
+            Change(
+                seen.node,
+                Action.RESTORE_COPY,
+                name=wanted.restore_only,
+                database=_target_database(wanted),
+                source=source,
+            )
+        ]
 
     def apply(self, book: Book, wanted: Params, seen: _CopyState, changes: list[Change]) -> None:
         host = book.fleet[seen.node]

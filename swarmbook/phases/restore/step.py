@@ -178,26 +178,40 @@ class Restore(Step[RestoreState, DesiredRestore]):
         logs = 2 * seen.replay_plan.size if isinstance(seen.replay_plan, RestorePlan) else 0
         require_free_space({name: directory.free - logs for name, directory in directories}, snapshot, replaced)
         first = seen.restore_node
-        changes = [Change(first, Action.IMAGES, ("MariaDB's image",))] if first in seen.without_image else []
+        changes = [Change(first, Action.IMAGES, names=["MariaDB's image"])] if first in seen.without_image else []
         changes += [
-            Change(name, Action.MAKE_FOLDER, (wanted.folder,))
+            Change(name, Action.MAKE_FOLDER, path=wanted.folder)
             for name, directory in seen.directories.items()
             if not directory.folder and name == first
         ]
-        changes.append(Change(first, Action.FETCH, (snapshot.short_id, snapshot.owner, snapshot.position)))
+        changes.append(
+            Change(first, Action.FETCH, snapshot=snapshot.short_id, source=snapshot.owner, position=snapshot.position)
+        )
         if isinstance(seen.replay_plan, RestorePlan):
-            details = str(parse_target(wanted.params.restore_to)), str(len(seen.replay_plan.ranges))
             changes.append(
-                Change(first, Action.REPLAY, (*details, APPROXIMATE_WARNING) if seen.replay_plan.before else details)
+                Change(
+                    first,
+                    Action.REPLAY,
+                    position=str(parse_target(wanted.params.restore_to)),
+                    segments=len(seen.replay_plan.ranges),
+                    details=[APPROXIMATE_WARNING] if seen.replay_plan.before else [],
+                )
             )
-        changes += [Change("cluster", Action.REMOVE_MEMBER, (service,)) for service in seen.services]
+        changes += [Change("cluster", Action.REMOVE_MEMBER, service=service) for service in seen.services]
         number = max(directory.replaced for directory in seen.directories.values()) + 1
         changes += [
-            Change(name, Action.REPLACE_DATA, (wanted.folder, f"replaced-{number}", *directory.databases), Word.RESTORE)
+            Change(
+                name,
+                Action.REPLACE_DATA,
+                path=wanted.folder,
+                name=f"replaced-{number}",
+                databases=directory.databases,
+                word=Word.RESTORE,
+            )
             for name, directory in seen.directories.items()
             if directory.data
         ]
-        return [*changes, Change(first, Action.PUT_IN_PLACE, (snapshot.short_id,))]
+        return [*changes, Change(first, Action.PUT_IN_PLACE, snapshot=snapshot.short_id)]
 
     def apply(self, book: Book, wanted: DesiredRestore, seen: RestoreState, changes: list[Change]) -> None:
         snapshot = selected_snapshot(wanted, seen)

@@ -39,22 +39,23 @@ def plan_scale(params: Params, topology: Topology) -> list[Change]:
         if surplus_managers(params, topology) and (node := topology.swarm.get(name)) and node.role is Role.WORKER:
             changes.append(Change(name, Action.PROMOTE))
     changes += [
-        Change(name, Action.REMOVE_MEMBER, (service_name(params, name),)) for name in surplus_members(params, topology)
+        Change(name, Action.REMOVE_MEMBER, service=service_name(params, name))
+        for name in surplus_members(params, topology)
     ]
     to_demote = surplus_managers(params, topology)
     for name in dict.fromkeys([*to_demote, *topology.leaving]):
         role = topology.swarm[name].labels.get("consul", "") if name in topology.swarm else ""
         if role or name in topology.peers:
-            changes.append(Change(name, Action.LEAVE_CONSUL, (role or "server",)))
+            changes.append(Change(name, Action.LEAVE_CONSUL, role=role or "server"))
     changes += [Change(name, Action.DEMOTE) for name in to_demote]
     for name in topology.leaving:
         if (node := topology.swarm.get(name)) is not None:
             if name not in topology.missing_machines:
                 changes.append(Change(name, Action.LEAVE_SWARM))
-            changes.append(Change(name, Action.FORGET, (node.id, Role.WORKER.value)))
+            changes.append(Change(name, Action.FORGET, node_id=node.id, role=Role.WORKER.value))
     if topology.secrets:
-        changes.append(Change("cluster", Action.REMOVE_SECRETS, topology.secrets))
-    changes += [Change(name, Action.REMOVE, (thing,), Word.CANCEL) for name, thing in topology.resources]
+        changes.append(Change("cluster", Action.REMOVE_SECRETS, names=topology.secrets))
+    changes += [Change(name, Action.REMOVE, name=thing, word=Word.CANCEL) for name, thing in topology.resources]
     changes += [Change(name, Action.UNLIST) for name in topology.leaving]
     return changes
 

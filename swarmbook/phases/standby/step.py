@@ -142,13 +142,27 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
         seen.require_same_history()
         changes = []
         if seen.login != wanted.login:
-            details = (seen.source.owner, wanted.row.login, wanted.login.description)
-            changes.append(Change("cluster", Action.SOURCE_LOGIN, details))
+            changes.append(
+                Change(
+                    "cluster",
+                    Action.SOURCE_LOGIN,
+                    source=seen.source.owner,
+                    user=wanted.row.login,
+                    method=wanted.login.description,
+                )
+            )
         if row is None or not row.replicates or (row.hosts, row.login) != (wanted.row.hosts, wanted.row.login):
             # The start position can advance while the plan is reviewed, so it is not part of the approved change.
             start = start_position(seen)
-            followed = (seen.source.owner, wanted.row.hosts)
-            changes.append(Change("cluster", Action.FOLLOW, followed, because=f"after GTID {start}"))
+            changes.append(
+                Change(
+                    "cluster",
+                    Action.FOLLOW,
+                    source=seen.source.owner,
+                    source_hosts=wanted.row.hosts,
+                    because=f"after GTID {start}",
+                )
+            )
         return changes
 
     def apply(self, book: Book, wanted: DesiredReplication, seen: ReplicationPair, changes: list[Change]) -> None:

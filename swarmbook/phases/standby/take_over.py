@@ -83,7 +83,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
             _require_low_lag(wanted, seen)
             assert seen.upstream is not None
             if not _is_fenced_for(seen.upstream, wanted.standby_name):
-                changes.append(Change("cluster", Action.FENCE_SOURCE, (source,)))
+                changes.append(Change("cluster", Action.FENCE_SOURCE, source=source))
             because = "nothing is lost"
         else:
             if seen.upstream is not None and seen.upstream.writable_nodes:
@@ -98,7 +98,9 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
             because = f"the source's commits after transaction {seen.last_applied_seqno} are lost unless they have already been received"
         return [
             *changes,
-            Change("cluster", Action.TAKE_OVER, things=(source, wanted.method), word=Word.PROMOTE, because=because),
+            Change(
+                "cluster", Action.TAKE_OVER, source=source, method=wanted.method, word=Word.PROMOTE, because=because
+            ),
         ]
 
     def apply(self, book: Book, wanted: DesiredPromotion, seen: ReplicationPair, changes: list[Change]) -> None:

@@ -63,7 +63,7 @@ class Deliver(Step[NodeImages, NodeImages]):
             if lacking:
                 # Omit the content hash: it is unknown until the image is built, so the plan would change after the build.
                 names = tuple(tag.partition("-")[0] for tag in lacking)
-                changes.append(Change(node, Action.IMAGES, names))
+                changes.append(Change(node, Action.IMAGES, names=names))
         return changes
 
     def apply(self, book: Book, wanted: NodeImages, seen: NodeImages, changes: list[Change]) -> None:

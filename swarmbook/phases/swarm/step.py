@@ -66,10 +66,10 @@ class Form(Step[Swarm, Params]):
         for name in wanted.nodes:
             role = Role.MANAGER if name in managers else Role.WORKER
             node = seen.node(name)
-            label = Change(name, Action.LABEL, (f"name={name}",))
+            label = Change(name, Action.LABEL, label=f"name={name}")
             if node is None:
                 if seen.id or name != managers[0]:
-                    changes.append(Change(name, Action.JOIN_SWARM, (role.value,)))
+                    changes.append(Change(name, Action.JOIN_SWARM, role=role.value))
                 changes.append(label)
                 continue
             if (node.role, role) == (Role.WORKER, Role.MANAGER):
@@ -92,23 +92,23 @@ class Form(Step[Swarm, Params]):
             if seen.local[name].foreign or seen.local[name].unrecorded:
                 changes.append(Change(name, Action.RECORD_SWARM))
             if _LEFT_OUT_LABEL in node.labels:
-                changes.append(Change(name, Action.TAKE_BACK, (node.id,)))
+                changes.append(Change(name, Action.TAKE_BACK, node_id=node.id))
             # The node's engine responds, so "not ready" only means that the node is reconnecting, for example after the
             # loss of a manager.
             if is_not_ready(node):
                 changes.append(Change(name, Action.AWAIT_NODE, because=node.state))
         if seen.id and seen.heartbeat_s == _DEFAULT_HEARTBEAT_S:
-            changes.append(Change("cluster", Action.HEARTBEAT, (str(_HEARTBEAT_S),)))
+            changes.append(Change("cluster", Action.HEARTBEAT, seconds=_HEARTBEAT_S))
         # Swarm renews a certificate while at least a fifth of its lifetime remains, so a node can stay switched off for
         # that long.
         has_default = any(each.certificate_days == _DEFAULT_CERTIFICATE_DAYS for each in seen.local.values())
         if wanted.certificate_days > 365 and (has_default or not seen.id) and not wanted.without:
-            changes.append(Change("cluster", Action.SWARM_CERTIFICATE_DAYS, (str(wanted.certificate_days),)))
+            changes.append(Change("cluster", Action.SWARM_CERTIFICATE_DAYS, days=wanted.certificate_days))
         # Keep autolock on if an operator enabled it manually and holds the key.
         if wanted.swarm_autolock and not (seen.autolock and seen.unlock_key_saved):
-            changes.append(Change("cluster", Action.AUTOLOCK, ("on",)))
+            changes.append(Change("cluster", Action.AUTOLOCK, state="on"))
         elif not wanted.swarm_autolock and seen.autolock and seen.unlock_key_saved:
-            changes.append(Change("cluster", Action.AUTOLOCK, ("off",)))
+            changes.append(Change("cluster", Action.AUTOLOCK, state="off"))
         # A rebuilt machine joins as a new node. Its old entry would count as a lost manager forever, and Raft breaks
         # when two members share an address. The old entry is therefore removed first, even if it is not down yet.
         return [*_plan_stale_node_removal(wanted, seen), *changes, *_plan_drains(wanted, seen)]
@@ -222,7 +222,7 @@ def _plan_stale_node_removal(params: Params, swarm: Swarm) -> list[Change]:
     for node in swarm.nodes.values():
         name = node.name
         if name in params.nodes and node.id not in current_ids:
-            changes.append(Change(name, Action.FORGET, (node.id, node.role.value)))
+            changes.append(Change(name, Action.FORGET, node_id=node.id, role=node.role.value))
     return changes
 
 
@@ -232,7 +232,7 @@ def _plan_drains(params: Params, swarm: Swarm) -> list[Change]:
     Otherwise the swarm would wait for those nodes in the middle of an update.
     """
     return [
-        Change(node.name, Action.LEAVE_OUT, (node.id,))
+        Change(node.name, Action.LEAVE_OUT, node_id=node.id)
         for node in swarm.nodes.values()
         if is_excluded(params, node) and node.availability == "active"
     ]

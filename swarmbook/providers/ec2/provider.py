@@ -292,7 +292,7 @@ class Ec2Provider:
         for name in names:
             state = states.get(name, MachineState.ABSENT)
             if state is MachineState.ABSENT:
-                changes.append(Change(name, Action.ORDER, ("instance",)))
+                changes.append(Change(name, Action.ORDER, name="instance"))
             elif state is MachineState.HALTED:
                 changes.append(Change(name, Action.START_MACHINE, because="it was stopped"))
             elif state is not MachineState.RUNNING:

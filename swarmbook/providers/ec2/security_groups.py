@@ -109,7 +109,7 @@ class ClusterGroup:
                 code=Code.SECURITY_GROUP_CLOSED,
             )
         group = self.find()
-        changes = [Change("cluster", Action.SECURITY_GROUP, tuple(ranges))]
+        changes = [Change("cluster", Action.SECURITY_GROUP, addresses=tuple(ranges))]
         outside = [each for each in instances if group is None or group.id not in each.groups]
         return [
             *(changes if group is None or any(self._difference(group)) else ()),

@@ -257,13 +257,13 @@ class SoftLayerProvider:
         for name in names:
             state = states.get(name, MachineState.ABSENT)
             if state is MachineState.ABSENT:
-                changes.append(Change(name, Action.ORDER, (self._mark_if_simulated("instance"),)))
+                changes.append(Change(name, Action.ORDER, name=self._mark_if_simulated("instance")))
             elif state is MachineState.COMING_UP:
                 changes.append(Change(name, Action.AWAIT_MACHINE, because="ordered before"))
             elif state is MachineState.HALTED:
                 changes.append(Change(name, Action.START_MACHINE, because="it was switched off"))
             elif state is not MachineState.RUNNING:
-                changes.append(Change(name, Action.TAG, tuple(self._tags())))
+                changes.append(Change(name, Action.TAG, names=tuple(self._tags())))
         return changes
 
     @property

@@ -126,7 +126,7 @@ def test_an_approval_allows_a_subset_of_the_approved_changes_but_no_extra_change
 def test_an_approval_compares_the_items_of_a_change_exactly_and_ignores_its_reason() -> None:
     approved = Change("sw1", Action.REMOVE_DATA, ("/srv/a b",), Word.DESTROY)
     plan = Plan("lab", {}, {}, (PlannedStep("90", "destroy", (approved,)),)).approved_part()
-    for other in (("/srv/a",), ("/srv/a", "b"), ("/srv/a  b",), ("b",)):
+    for other in (("/srv/a",), ("/srv/a  b",), ("b",)):
         with pytest.raises(PlanMismatch):
             enforce(plan, "90", "destroy", [replace(approved, things=other)])
     enforce(plan, "90", "destroy", [replace(approved, because="another reason")])
@@ -214,7 +214,7 @@ changes = st.lists(
     st.builds(
         Change,
         names,
-        st.sampled_from([Action.REMOVE_DATA, Action.REMOVE_IMAGES]),
+        st.sampled_from([Action.REMOVE_VOLUMES, Action.REMOVE_IMAGES]),
         st.sets(st.sampled_from(["x", "y", "z"]), max_size=2).map(lambda s: tuple(sorted(s))),
         st.sampled_from([None, Word.DESTROY]),
     ),
@@ -244,7 +244,8 @@ def test_no_unplanned_change_is_ever_allowed(planned: list[Change], made: list[C
 @pytest.mark.parametrize("step", [PlannedStep("07", "x"), PlannedStep("07", "x", unknown="the engine of sw1 is down")])
 @pytest.mark.parametrize("wait", sorted(WAITS))
 def test_waits_are_ignored_when_comparing_with_a_plan(step: PlannedStep, wait: Action) -> None:
-    change, other = Change("sw1", wait, ("60",)), Change("sw1", Action.RESTART_AGENT, ("consul_server",))
+    change = Change("sw1", wait, ("60",) * len(wait.fields))
+    other = Change("sw1", Action.RESTART_AGENT, service="consul_server")
     assert not step.compare([change]) and not replace(step, changes=(change,)).compare([])
     assert step.compare([change, other]).extra == (other,)
 

@@ -37,7 +37,7 @@ def creating_step(seen: Any = 0, **other: Any) -> Step[Any, Any]:
     """Create a step that plans one change on each node that is missing from its observed state."""
 
     def plan(wanted: Params, seen: Any) -> list[Change]:
-        return [Change(name, MAKE) for name in wanted.nodes if name not in (seen or ())]
+        return [Change(name, MAKE, path="/data") for name in wanted.nodes if name not in (seen or ())]
 
     options: dict[str, Any] = {"observe": lambda book: seen, "plan": plan, "apply": forbidden, "verify": forbidden}
     return make_step("making", **{**options, **other})
@@ -54,7 +54,7 @@ def book(cluster: Cluster) -> PlannedBook:
 
 def test_planning_a_step_does_not_apply_it(book: PlannedBook) -> None:
     plan_step(book, creating_step(("sw1",)))
-    assert book.ahead.steps == [PlannedStep("02", "making", (Change("sw2", MAKE),))]
+    assert book.ahead.steps == [PlannedStep("02", "making", (Change("sw2", MAKE, path="/data"),))]
 
 
 def test_the_state_of_nodes_that_do_not_exist_yet_is_assumed(book: PlannedBook) -> None:
@@ -70,7 +70,7 @@ def test_the_state_of_nodes_that_do_not_exist_yet_is_assumed(book: PlannedBook) 
         return ("none",)
 
     plan_step(book, creating_step(assume=empty, observe=forbidden))
-    changes = (Change("sw1", MAKE), Change("sw2", MAKE))
+    changes = (Change("sw1", MAKE, path="/data"), Change("sw2", MAKE, path="/data"))
     assert book.ahead.steps[-1] == PlannedStep("02", "making", changes, ("sw1", "sw2"))
 
 
@@ -105,14 +105,16 @@ def test_a_step_refuses_changes_that_are_not_in_the_saved_plan(
 ) -> None:
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(tmp_path))
     book = Book("02", Params(nodes=["sw1", "sw2"], swarm_managers=1), cluster=cluster)
-    Plan("lab", {}, {}, (PlannedStep("02", "making", (Change("sw1", MAKE),)),)).save(tmp_path / "plan.json")
+    Plan("lab", {}, {}, (PlannedStep("02", "making", (Change("sw1", MAKE, path="/data"),)),)).save(
+        tmp_path / "plan.json"
+    )
     with raises(Code.PLAN_MISMATCH, "sw2"):
         creating_step()(book)
     applied = []
     creating_step(
         ("sw2",), apply=lambda book, wanted, seen, changes: applied.extend(changes), verify=lambda wanted, seen: []
     )(book)
-    assert applied == [Change("sw1", MAKE)]
+    assert applied == [Change("sw1", MAKE, path="/data")]
 
 
 def test_ordering_a_machine_requires_the_confirmation_word_order(cluster: Cluster) -> None:
@@ -147,7 +149,7 @@ def test_generated_secrets_are_stored_only_when_a_change_is_applied(cluster: Clu
     given = []
     creating_step(
         want=secret,
-        plan=lambda wanted, seen: [Change("sw1", MAKE)],
+        plan=lambda wanted, seen: [Change("sw1", MAKE, path="/data")],
         apply=lambda book, wanted, seen, changes: given.append(wanted),
         verify=lambda wanted, seen: given.append(wanted) or [],
     )(book)

@@ -40,7 +40,7 @@ from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 from tests.unit.ec2 import IMAGE, REGION, Account
 
-ORDER = [Change("n1", Action.ORDER)]
+ORDER = [Change("n1", Action.ORDER, name="instance")]
 
 
 @pytest.fixture
@@ -120,7 +120,7 @@ def test_an_unconfirmed_order_is_resent_with_the_same_token(account: Account, li
 @pytest.mark.slow
 def test_each_order_gets_a_new_token(account: Account, link: FaultyLink) -> None:
     provider = account.provider()
-    provider.provision([Change(name, Action.ORDER) for name in ("n1", "n2")])
+    provider.provision([Change(name, Action.ORDER, name="instance") for name in ("n1", "n2")])
     provider.wait(["n1", "n2"])
     provider.remove(["n1"])
     provider.provision(ORDER)  # phase 23 replaces the node right away

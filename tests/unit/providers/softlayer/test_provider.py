@@ -341,7 +341,7 @@ def test_an_order_with_an_unknown_outcome_is_not_retried_until_the_next_run(
     cloud.faults.add(Fault("http-500", ORDER, times=1))
     softlayer = provider(nodes=["sw1"], settle_s=0.1, swarm_managers=1)
     with pytest.raises(OrderUncertain) as caught:
-        softlayer.provision([Change("sw1", Action.ORDER)])
+        softlayer.provision([Change("sw1", Action.ORDER, name="instance")])
     reported = str(caught.value)
     assert "sw1.example.com" in reported and "slcli vs list --hostname sw1" in reported and "500" in reported
     assert ordered(cloud) == ["sw1"], "an order with an unknown outcome is not retried"
@@ -352,14 +352,14 @@ def test_an_order_with_an_unknown_outcome_is_not_retried_until_the_next_run(
 @pytest.mark.parametrize("kind", ["refused", "http-500", "rate-limit"])
 def test_tagging_is_retried(provider: Callable[..., SoftLayerProvider], cloud: Cloud, kind: Any) -> None:
     cloud.faults.add(Fault(kind, "Virtual_Guest::setTags", times=3))
-    provider().provision([Change("sw1", Action.ORDER)])
+    provider().provision([Change("sw1", Action.ORDER, name="instance")])
     assert [guest.tags for guest in cloud.guests.values()] == [["swarmbook-lab"]] and ordered(cloud) == ["sw1"]
 
 
 def test_tagging_is_not_retried_with_bad_credentials(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
     cloud.faults.add(Fault("bad-credentials", "Virtual_Guest::setTags", times=1))
     with raises(Code.CREDENTIALS_REFUSED):
-        provider().provision([Change("sw1", Action.ORDER)])
+        provider().provision([Change("sw1", Action.ORDER, name="instance")])
 
 
 def test_a_rerun_tags_the_instances_of_an_interrupted_run(
@@ -419,7 +419,7 @@ def test_a_foreign_instance_is_not_adopted_after_a_lost_order_response(
     softlayer._api.tag(foreign, ["theirs"])
     cloud.faults.add(Fault("http-500", ORDER, times=1))
     with pytest.raises(OrderUncertain):
-        softlayer.provision([Change("sw1", Action.ORDER)])
+        softlayer.provision([Change("sw1", Action.ORDER, name="instance")])
     assert {id: guest.tags for id, guest in cloud.guests.items()} == {foreign: ["theirs"]}
     provider(phase="91").destroy()
     assert list(cloud.guests) == [foreign]
@@ -451,7 +451,7 @@ def test_another_project_with_the_same_cluster_name_cannot_remove_the_instances(
     other = provider(book=Book("91", params(), cluster=cluster))
     provider()._key.ensure()
     assert other.destroy() == [] and len(cloud.keys) == 1
-    provider().provision([Change("sw1", Action.ORDER)])
+    provider().provision([Change("sw1", Action.ORDER, name="instance")])
     with raises(Code.FOREIGN_DATA, str(cluster.key_file), "slcli vs cancel"):
         other.destroy()
     other.remove(["sw1"])
@@ -525,7 +525,7 @@ def test_a_different_key_with_the_same_label_is_refused(
     assert "sl_ssh_key_label" in str(caught.value)
     generate_key(Cluster("lab", home).key_file, "another")
     with raises(Code.FOREIGN_DATA, "swarmbook-lab", "id_ed25519.pub") as caught:
-        provider().provision([Change("sw1", Action.ORDER)])
+        provider().provision([Change("sw1", Action.ORDER, name="instance")])
     assert next(iter(cloud.keys.values()))["fingerprint"] in str(caught.value)
     assert ordered(cloud) == []
 
@@ -547,9 +547,9 @@ def test_a_key_registered_under_another_label_can_be_used_by_that_label(
     public = (home / "clusters" / "lab" / "id_ed25519.pub").read_text()
     SoftLayerApi(provider()._api.endpoint, cloud.api_key).register_key(public, "laptop", "mine")
     with raises(Code.PROVIDER_SAYS_NO, "SSH Key already exists") as caught:
-        provider().provision([Change("sw1", Action.ORDER)])
+        provider().provision([Change("sw1", Action.ORDER, name="instance")])
     assert "sl_ssh_key_label: laptop" in str(caught.value) and not cloud.guests
-    provider(sl_ssh_key_label="laptop").provision([Change("sw1", Action.ORDER)])
+    provider(sl_ssh_key_label="laptop").provision([Change("sw1", Action.ORDER, name="instance")])
     assert [guest.hostname for guest in cloud.guests.values()] == ["sw1"]
 
 
