@@ -208,8 +208,8 @@ def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "
         _SCRIPT,
         folder=data_folder(params),
         containers=docker_ps_command(service),
-        # Check the port only on request, because only phase 07 declares the parameter mariadb_port. The parameter is 0
-        # if the port is not published.
+        # Check the port only on request, because not every phase declares the parameter mariadb_port. The parameter is
+        # 0 if the port is not published.
         holder=port_owner_script(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
         milestones=_STARTUP_LOG_PATTERN,
     )
