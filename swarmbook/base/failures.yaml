@@ -639,7 +639,7 @@ tables-not-replicated:
   fix: |
     Convert MyISAM and Aria tables with `mariadb_convert_tables: true`, as `docs/schema.md` describes.
 
-    For tables without a primary key, add one, or route all writes to one member with `swarmbook run PARAMS --only 20`. To exempt a table from these checks, list it in `mariadb_unreplicated`.
+    For tables without a primary key, add one, or route all writes to one member: set `with_endpoint: true`, and run `swarmbook run PARAMS`. To exempt a table from these checks, list it in `mariadb_unreplicated`.
   test: tests/live/test_schema_objects.py::test_converting_an_existing_table_uses_the_writers_rows
 
 events-not-running:
@@ -647,7 +647,7 @@ events-not-running:
   codes: [events-not-running]
   means: With the HAProxy endpoint, events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. Without the endpoint, a state transfer can enable an event on a second member.
   fix: |
-    Deploy the endpoint: `swarmbook run PARAMS --only 20`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
+    To deploy the endpoint, set `with_endpoint: true` and run `swarmbook run PARAMS`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
 
 too-many-connections:
