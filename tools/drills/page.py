@@ -38,7 +38,7 @@ Measured with {machine}
 The `outvoted` drill first makes the writer's data diverge, and then commits a change that the readers cannot apply.
 That commit is acknowledged, but the cluster discards it, and you must [recover it manually](divergence.md).
 
-This lab has binary logs. [Performance](performance.md#an-idle-cluster) gives separately measured times for `kill` and `power` without them.
+This lab has binary logs.
 
 ## Faults in detail
 
@@ -110,7 +110,7 @@ def render_page(results: Sequence[Result], machine: Mapping[str, Any], date: str
     table = result_rows(results)
     seeds = len({run.seed for run in results})
     unmeasured = [fault.description for name, fault in FAULTS.items() if name not in {run.fault for run in results}]
-    load_note = "; other processes were running during some measurements" if "beside" in machine else ""
+    load_note = ", on a computer with other load" if "beside" in machine else ""
     description = (
         f"{machine['cores']} cores, {machine['memory_gib']:.0f} GiB, Linux {machine['kernel']}, {date}{load_note}."
     )
