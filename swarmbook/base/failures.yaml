@@ -617,7 +617,7 @@ member-down:
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]
-  means: Typically, a statement was run with `wsrep_on=OFF`, or a schema change failed on one member under swarmbook 0.1.0.
+  means: Typically, a statement was run with `wsrep_on=OFF`.
   fix: |
     Decide which member's version is correct. Save any rows that exist only on the incorrect member.
 
@@ -645,7 +645,7 @@ tables-not-replicated:
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: With the HAProxy endpoint, events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been created under swarmbook 0.1.0, imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. Without the endpoint, a state transfer can enable an event on a second member.
+  means: With the HAProxy endpoint, events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. Without the endpoint, a state transfer can enable an event on a second member.
   fix: |
     To deploy the endpoint, set `with_endpoint: true` and run `swarmbook run PARAMS`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
