@@ -321,7 +321,7 @@ def local_engine() -> Engine | None:
     try:
         client = docker.from_env(timeout=_LOCAL_TIMEOUT_S, environment=local_engine_environment())
         _record_calls(client, _LOCAL_ENGINE_NAME)
-        _ping(client)
+        _negotiate_api_version(client)
     except docker.errors.InvalidConfigFile as error:
         raise client_config_error(f"the Docker Engine on {_LOCAL_ENGINE_NAME}", error) from None
     except Exception as error:
@@ -341,7 +341,7 @@ def _record_calls(client: Any, name: str) -> None:
 def _negotiate_api_version(client: Any) -> None:
     """Set the client's API version from an unversioned ping, as the docker command does.
 
-    The SDK's own negotiation runs in its constructor, before our TLS adapter is mounted.
+    The SDK's own negotiation has no upper limit. It also runs in the constructor, before our TLS adapter is mounted.
     """
     api = client.api
     try:
@@ -349,14 +349,6 @@ def _negotiate_api_version(client: Any) -> None:
         api._raise_for_status(response)
         major, _, minor = response.headers.get("Api-Version", api.api_version).partition(".")
         api._version = "{}.{}".format(*min((number(major), number(minor)), _NEWEST_API))
-    except BaseException:
-        client.close()
-        raise
-
-
-def _ping(client: Any) -> None:
-    try:
-        client.ping()
     except BaseException:
         client.close()
         raise

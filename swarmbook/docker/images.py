@@ -18,7 +18,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.docker.api import Engine
 from swarmbook.docker.containers import Containers
-from swarmbook.docker.types import labels
+from swarmbook.docker.types import event_error, labels
 
 _LOG_TAIL_LINES = 8
 #: The engine's message repeats the whole command that failed.
@@ -169,8 +169,8 @@ def pull_image(engine: Engine, name: str, *, again: bool = False, architecture: 
             return
         raise
     for event in events:
-        if "error" in event:
-            raise WorldError("the image cannot be pulled", where=name, seen=str(event["error"]))
+        if message := event_error(event):
+            raise WorldError("the image cannot be pulled", where=name, seen=message)
 
 
 def import_image(
@@ -278,8 +278,7 @@ def build_image(
             lines += (printed := str(event.get("stream", "")).splitlines())
             if printed and printed[0]:
                 say(printed[0])
-            if "error" in event:
-                message = str(event["error"])
+            if message := event_error(event):
                 retry = "fix the error shown above and run again; the build resumes at the failed step"
                 raise WorldError(
                     f"the image {tag} could not be built",

@@ -14,6 +14,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.external_errors import describe_error
 from swarmbook.docker.api import Engine
+from swarmbook.docker.types import event_error
 
 _CHUNK_BYTES = 1 << 20
 _MAX_MESSAGE_LENGTH = 4000
@@ -61,8 +62,8 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
 
         try:
             for event in targets[name].client.api.load_image(sending()):
-                if "error" in event:
-                    failures[name] = str(event["error"])[:_MAX_MESSAGE_LENGTH]
+                if message := event_error(event):
+                    failures[name] = message[:_MAX_MESSAGE_LENGTH]
                 if sent and time.monotonic() - sent[0] > _LOAD_TIMEOUT_S:
                     raise TimeoutError(
                         f"the engine received the image, but did not finish loading it within {_LOAD_TIMEOUT_S} s"

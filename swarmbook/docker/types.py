@@ -35,6 +35,15 @@ def object_names(data: Iterable[Mapping[str, Any]]) -> frozenset[str]:
     return frozenset(name(str(entry["Spec"]["Name"])) for entry in data)
 
 
+def event_error(event: Mapping[str, Any]) -> str:
+    """Return the error in an event of a pull, build or load; empty if it reports none.
+
+    Docker has deprecated the field ``error`` in favour of ``errorDetail``.
+    """
+    detail = event.get("errorDetail") or {}
+    return str(detail.get("message") or event.get("error") or detail or "")
+
+
 def docker_architecture(machine: str) -> str:
     """Translate what ``uname -m`` prints into Docker's name for the architecture."""
     return {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)

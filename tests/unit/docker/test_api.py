@@ -14,8 +14,9 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
-from swarmbook.docker.api import Engine, Task
+from swarmbook.docker.api import Engine, Task, local_engine
 from swarmbook.docker.containers import exec_in_container
+from swarmbook.docker.images import build_image, pull_image
 from swarmbook.docker.transfer import send_images
 from swarmbook.model.health import Role
 from swarmbook.ssh.probe import Refused
@@ -40,6 +41,7 @@ class Daemon(ThreadingHTTPServer):
     def __init__(self) -> None:
         self.answers: Answers = {"GET /_ping": (200, "OK")}
         self.requests: list[tuple[str, bytes]] = []
+        self.api_version = "1.41"
         super().__init__(("127.0.0.1", 0), Handler)
 
 
@@ -58,6 +60,7 @@ class Handler(BaseHTTPRequestHandler):
             else (answer if isinstance(answer, str) else json.dumps(answer)).encode()
         )
         self.send_response(status)
+        self.send_header("Api-Version", self.server.api_version)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(data)))
         self.end_headers()
@@ -191,6 +194,45 @@ def test_an_unreachable_engine_is_reported_as_unavailable(make: Make) -> None:
         with pytest.raises(EngineUnavailable) as caught:
             ask()
         assert caught.value.code is Code.ENGINE_UNAVAILABLE
+
+
+@pytest.mark.parametrize(
+    "event",
+    [{"error": "no space left on device"}, {"errorDetail": {"message": "no space left on device"}}],
+    ids=["error", "errorDetail"],
+)
+def test_a_failed_pull_build_or_load_is_recognized_by_either_error_field(make: Make, event: dict[str, Any]) -> None:
+    failure = (200, event)
+    engine, _ = make(
+        {
+            "POST /images/create": failure,
+            "POST /build": failure,
+            "POST /images/load": failure,
+            "GET /images/get": (200, b"x"),
+        }
+    )
+    for operation in (
+        lambda: pull_image(engine, "a:1"),
+        lambda: build_image(engine, "a:1", b"x", "Dockerfile", arguments={}, labels={}, say=print),
+        lambda: send_images(engine, ["a:1"], {"n1": engine}),
+    ):
+        with pytest.raises(WorldError) as caught:
+            operation()
+        assert "no space left on device" in str(caught.value.seen)
+
+
+@pytest.mark.parametrize(("offered", "used"), [("1.41", "1.41"), ("1.55", "1.51")])
+def test_the_local_engine_is_used_with_a_tested_api_version(
+    make: Make, monkeypatch: pytest.MonkeyPatch, offered: str, used: str
+) -> None:
+    _, daemon = make({"GET /version": (200, {"ApiVersion": offered})})
+    daemon.api_version = offered
+    monkeypatch.setenv("DOCKER_HOST", f"tcp://127.0.0.1:{daemon.server_port}")
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    engine = local_engine()
+    assert engine is not None
+    engine.close()
+    assert engine.client.api.api_version == used
 
 
 def test_sending_images_exports_them_once_and_names_each_engine_that_rejects_them(make: Make) -> None:
