@@ -59,6 +59,7 @@ def find_base(engine: Engine, image: str, *, fresh: bool = False, architecture: 
     """
     with _lock:
         suite = suite_of(image)
+        previous_id = engine.image_id(image) if architecture and engine.has_image(image) else ""
         pull_error = ""
         try:
             pull_image(engine, image, again=fresh, architecture=architecture)
@@ -77,13 +78,27 @@ def find_base(engine: Engine, image: str, *, fresh: bool = False, architecture: 
         latest = "-".join(filter(None, (f"{_BASE_IMAGE_NAME}:{suite or 'custom'}", architecture)))
         if pulled:
             copy_platform(engine, image, latest, label=f"{LABEL}=base", architecture=architecture)
-            # Under its original name, the image would be mistaken for the engine's native image.
-            untag_image(engine, image)
+            _restore_name(engine, image, previous_id)
         elif fresh or not engine.has_image(latest):
             _bootstrap(engine, suite, latest, architecture, pull_error)
         tag = f"{latest}-{engine.image_layers_hash(latest)[:12]}"
         tag_image(engine, latest, tag)
         return Base(tag, pulled)
+
+
+def _restore_name(engine: Engine, name: str, previous_id: str) -> None:
+    """Undo the effect that pulling a foreign platform had on a name. ``previous_id`` is empty if the name was unused.
+
+    Under that name, the foreign image would be mistaken for the engine's native image.
+    """
+    # In the containerd store, one image holds all platforms, so the name may still refer to the user's image.
+    if engine.image_id(name) == previous_id:
+        return
+    untag_image(engine, name)
+    is_digest = "@" in name  # only a pull can assign a digest
+    if previous_id and not is_digest:
+        has_tag = ":" in name.rpartition("/")[2]
+        tag_image(engine, previous_id, name if has_tag else f"{name}:latest")
 
 
 def suite_of(image: str) -> str:

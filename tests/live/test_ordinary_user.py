@@ -115,6 +115,20 @@ def test_an_image_for_another_processor_is_built_from_a_base_for_both(computer):
         )
 
 
+def test_a_build_for_another_processor_keeps_a_base_image_that_a_container_uses(computer):
+    inspect = f"docker image inspect -f '{{{{.Id}}}}' {BASE}"
+    computer.sh(f"docker pull {BASE} && docker create --name user {BASE} true")
+    before = computer.sh(inspect)
+    code = f"""
+from swarmbook.docker.api import local_engine
+from swarmbook.images.bases import find_base
+find_base(local_engine(), {BASE!r}, architecture="arm64")"""
+    status, output = computer.python(code, "")
+    computer.sh("docker rm user")
+    assert status == 0, output
+    assert computer.sh(inspect) == before
+
+
 def sections_of(text):
     sections = {}
     for section in f"\n{text}".split("\n@ ")[1:]:
