@@ -6,8 +6,10 @@ import contextlib
 import queue
 import tempfile
 import threading
+from typing import Any
 
 import requests
+from requests.adapters import HTTPAdapter
 
 from swarmbook.base.activity import doing
 from swarmbook.base.external_errors import describe_error, is_external
@@ -22,7 +24,8 @@ DEFAULT_VERSION = "2.0.4"
 DEBIAN_VERSION = "1.8.7"
 #: Pass this as `source` to build the lab's machine image as a simulated cloud guest.
 CLOUD_GUEST = "cloud"
-_CONNECT_ATTEMPTS = 3
+#: Whether each connection attempt is limited to IPv4. If IPv6 is broken, its addresses use up an attempt's whole time.
+_ATTEMPT_IS_IPV4_ONLY = (False, True, False)
 
 
 def consul_versions(source: str, version: str) -> tuple[str, ...]:
@@ -66,6 +69,20 @@ def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str,
     return "Dockerfile", {"CONSUL_VERSION": chosen}
 
 
+class _Ipv4Adapter(HTTPAdapter):
+    """Skips a server's IPv6 addresses, because their sockets cannot be bound to an IPv4 source address."""
+
+    def init_poolmanager(self, *args: Any, **kwargs: Any) -> None:
+        super().init_poolmanager(*args, source_address=("0.0.0.0", 0), **kwargs)  # noqa: S104 - does not listen
+
+
+def _head_status(url: str, timeout_s: float, ca_file: str, *, ipv4_only: bool) -> int:
+    with requests.Session() as session:
+        if ipv4_only:
+            session.mount(url, _Ipv4Adapter())
+        return session.head(url, timeout=timeout_s, allow_redirects=False, verify=ca_file).status_code
+
+
 def download_problem(address: str, timeout_s: float = 4.0) -> str:
     """Return why a release server is unreachable; empty if it is reachable. ``timeout_s`` covers all attempts.
 
@@ -76,13 +93,11 @@ def download_problem(address: str, timeout_s: float = 4.0) -> str:
     results: queue.SimpleQueue[str] = queue.SimpleQueue()
     register_proxy_passwords(include_weak=True)
 
-    def attempt() -> None:
+    def attempt(ipv4_only: bool) -> None:
         try:
-            response = requests.head(
-                f"{address}/consul/", timeout=timeout_s / 2, allow_redirects=False, verify=bundle.name
-            )
-            refused = 400 <= response.status_code < 500 and response.status_code != 429
-            results.put(f"HTTP status {response.status_code}" if refused else "")
+            status = _head_status(f"{address}/consul/", timeout_s / 2, bundle.name, ipv4_only=ipv4_only)
+            refused = 400 <= status < 500 and status != 429
+            results.put(f"HTTP status {status}" if refused else "")
         except requests.ConnectTimeout:
             pass
         except requests.ReadTimeout:
@@ -92,13 +107,14 @@ def download_problem(address: str, timeout_s: float = 4.0) -> str:
         except Exception as error:
             if not is_external(error):
                 raise
-            results.put(mask(describe_error(error)))
+            if not ipv4_only:  # a computer without IPv4 may still reach the server
+                results.put(mask(describe_error(error)))
 
     with doing("here", f"curl -I {address}/consul/"), tempfile.NamedTemporaryFile("w") as bundle:
         bundle.write(ca_bundle())
         bundle.flush()
-        for _ in range(_CONNECT_ATTEMPTS):
-            threading.Thread(target=attempt, daemon=True).start()
+        for ipv4_only in _ATTEMPT_IS_IPV4_ONLY:
+            threading.Thread(target=attempt, args=(ipv4_only,), daemon=True).start()
             with contextlib.suppress(queue.Empty):
-                return results.get(timeout=timeout_s / _CONNECT_ATTEMPTS)
+                return results.get(timeout=timeout_s / len(_ATTEMPT_IS_IPV4_ONLY))
     return f"no connection within {timeout_s:g} s"

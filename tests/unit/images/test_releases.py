@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import os
 import re
+import socket
 import subprocess
 import threading
 import zipfile
@@ -244,6 +245,7 @@ def test_a_problem_is_reported_for_a_wrong_path_or_a_stopped_release_server(
         ([releases.requests.ReadTimeout()], True), ([429], True), ([503], True), ([403], False),
         ([releases.requests.ConnectionError("Name or service not known")], False),
         (["hangs", 200], True), ([releases.requests.ConnectTimeout(), 200], True), (["hangs"] * 3, False),
+        (["hangs", releases.requests.ConnectionError("Network is unreachable"), 200], True),
     ],
 )  # fmt: skip
 def test_one_slow_response_does_not_cause_a_fallback_to_debians_consul(
@@ -260,11 +262,30 @@ def test_one_slow_response_does_not_cause_a_fallback_to_debians_consul(
             raise answer
         return SimpleNamespace(status_code=answer)
 
-    monkeypatch.setattr(releases.requests, "head", head)
+    monkeypatch.setattr(releases.requests.Session, "head", head)
     try:
         assert (download_problem("http://127.0.0.1", timeout_s=1.5) == "") is expected
     finally:
         finished.set()
+
+
+@pytest.mark.slow
+@pytest.mark.linux
+def test_unresponsive_ipv6_addresses_do_not_cause_a_fallback_to_debians_consul(
+    site: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    try:
+        listener = socket.create_server(("::1", 0), family=socket.AF_INET6, backlog=0)
+    except OSError:
+        pytest.skip("the loopback interface has no IPv6 address")
+    # One connection fills the listener's queue. Linux then drops further connection requests.
+    with listener, socket.create_connection(listener.getsockname()[:2]), serve(site) as address:
+        port = int(address.rpartition(":")[2])
+        unresponsive = (socket.AF_INET6, socket.SOCK_STREAM, 0, "", listener.getsockname())
+        working = (socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port))
+        monkeypatch.setattr(socket, "getaddrinfo", lambda *_: [*[unresponsive] * 4, working])
+        monkeypatch.setenv("no_proxy", "127.0.0.1")
+        assert download_problem(address) == ""
 
 
 # -- Debian's package --------------------------------------------------------------------------------------------------
