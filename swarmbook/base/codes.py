@@ -144,6 +144,7 @@ class Code(str, Enum):
     DISK_FULL = "disk-full"
     DISK_NOT_EMPTY = "disk-not-empty"
     ENGINE_DOES_NOT_START = "engine-does-not-start"
+    ENGINE_LOSES_NAMES = "engine-loses-names"
     ENGINE_SAYS_NO = "engine-says-no"
     ENGINE_STOPPED = "engine-stopped"
     MOUNT_POINT_TAKEN = "mount-point-taken"

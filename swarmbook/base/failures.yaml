@@ -463,6 +463,16 @@ fallback-used:
     For the disk, run `sudo modprobe -a loop btrfs`, and create the lab again.
   test: tests/live/test_plain_volume.py::test_a_lab_without_loop_devices_uses_a_plain_volume
 
+engine-loses-names:
+  title: This Docker version can lose service names
+  codes: [engine-loses-names]
+  means: This is a warning. With Docker 29.0 to 29.7, the names of a node's services can stop resolving on the other nodes after a network outage of 10 to 30 seconds. The names do not return by themselves.
+  fix: |
+    Install Docker 29.8 or later. For a node without Docker, set `docker_source: docker`; swarmbook never replaces an installed engine.
+    If the overlay is encrypted and the nodes run 29.2.0 or earlier, upgrade all nodes together, during planned downtime. Otherwise upgrade one node at a time.
+    To restore a lost name, run `docker service update --force SERVICE` on a manager. This restarts the service's containers.
+  test: tests/unit/phases/provision/test_preflight.py::test_an_engine_that_loses_service_names_gets_a_warning
+
 image-self-test-failed:
   title: The Consul image failed its self-test
   codes: [image-self-test-failed]

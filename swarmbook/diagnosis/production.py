@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from functools import cached_property
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import format_count
@@ -24,6 +25,7 @@ from swarmbook.components.galera.members import (
     service_name,
 )
 from swarmbook.components.galera.sizing import machine_probe, sizes_for
+from swarmbook.components.host.engine_data import LOST_NAMES_FIX, engine_loses_names
 from swarmbook.components.monitoring.alertmanager import deliveries_probe
 from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
@@ -99,6 +101,11 @@ class Facts:
             return tuple(number(part) for part in agent["Config"]["Version"].split(".")[:2])
 
     @cached_property
+    def engine_versions(self) -> Mapping[str, str]:
+        """The Docker version that each node last reported to the swarm."""
+        return {node.name: node.engine for node in self.book.engine(require_swarm(self.book)).swarm_nodes()}
+
+    @cached_property
     def receivers(self) -> list[str]:
         """The receivers of the running Alertmanager."""
         host = self.book.fleet[locate_prometheus(self.book)[0]]
@@ -147,6 +154,14 @@ def _check_servers(facts: Facts, what: str, fails: Callable[[Server], bool]) -> 
 
 def _check_at_least_three(names: Sequence[str], noun: str) -> Result:
     return len(names) >= 3, format_count(len(names), noun)
+
+
+def _check_engines(facts: Facts) -> Result:
+    versions = {node: facts.engine_versions.get(node, "") for node in facts.params.nodes}
+    if unknown := [node for node, version in versions.items() if not version]:
+        raise WorldError(f"the swarm lists no Docker version for {', '.join(unknown)}")
+    affected = [f"{node}: {version}" for node, version in versions.items() if engine_loses_names(version)]
+    return not affected, ", ".join(affected or sorted(set(versions.values())))
 
 
 def _check_deployed(facts: Facts, stack: str, enabled: bool) -> Result:
@@ -201,6 +216,12 @@ REQUIREMENTS = (
         "a firewall protects the cluster's ports",
         f"set firewall: always; {_RUN_ADVICE}",
         lambda facts: (facts.params.walled(), "enabled" if facts.params.walled() else "disabled"),
+    ),
+    Requirement(
+        "docker",
+        "no Docker 29.0 to 29.7, which can lose service names after a network outage",
+        f"{LOST_NAMES_FIX}; see swarmbook explain {Code.ENGINE_LOSES_NAMES}",
+        _check_engines,
     ),
     Requirement(
         "consul",

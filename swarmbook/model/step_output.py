@@ -137,10 +137,10 @@ def output_warning(outputs: Iterable[Mapping[str, Any]]) -> str:
     return ""
 
 
-def fallback_warning(checks: Iterable[Check]) -> str:
-    """Return a warning if a check reports that a fallback was used."""
+def check_warning(checks: Iterable[Check]) -> str:
+    """Return the warning of the first check that has one, such as the use of a fallback."""
     for check in checks:
-        if check.code is Code.FALLBACK_USED:
+        if check.code in (Code.FALLBACK_USED, Code.ENGINE_LOSES_NAMES):
             return f"{check.name}: {check.seen}; see swarmbook explain {check.code}"
     return ""
 

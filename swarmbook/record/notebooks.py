@@ -19,7 +19,7 @@ from swarmbook.model import states
 from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import step_id
 from swarmbook.model.results import StepRecord
-from swarmbook.model.step_output import fallback_warning, output_warning, read_outputs, uncalled_warning
+from swarmbook.model.step_output import check_warning, output_warning, read_outputs, uncalled_warning
 
 PARAMETER_TAGS = ("parameters", "injected-parameters")
 #: The cell metadata key that stores the warnings from the analysis of a user's cell.
@@ -69,7 +69,7 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
         planned=shown.changes,
         checked=shown.checks,
         commands=shown.commands,
-        warning=fallback_warning(shown.checks),
+        warning=check_warning(shown.checks),
     )
     if isinstance(caveats := cell.metadata.get(_CAVEATS_KEY), Mapping) and step.status not in states.NOT_STARTED_STATES:
         step = step.with_caveats({"warning": step.warning or output_warning(cell.get("outputs", [])), **caveats})

@@ -80,7 +80,7 @@ def test_rotating_one_password_keeps_the_grants(lab: Lab) -> None:
 def test_the_production_checklist_lists_what_is_missing(lab: Lab) -> None:
     found = {each["name"]: each for each in lab.book("verify", "--production", "--json").expect(1).json["requirements"]}
     assert not [each for each in found.values() if "could not check" in each["actual"]]
-    assert all(found[name]["ok"] for name in ("verification", "sizing", "binary-logs"))
+    assert all(found[name]["ok"] for name in ("verification", "docker", "sizing", "binary-logs"))
     assert all(found[name]["fix"] for name in ("machines", "members", "consul", "endpoint", "monitoring", "backup"))
 
 

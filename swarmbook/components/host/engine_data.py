@@ -10,6 +10,10 @@ from swarmbook.ssh.commands import Script, sh
 MOUNT_POINT = "/var/lib/docker"
 #: The stack files use Compose format 3.12 and ``start_interval``, which Docker 25 introduced.
 OLDEST_ENGINE = 25
+#: From 29.0 until this version, the names of a node's tasks can stop resolving for good after a short network outage.
+#: https://github.com/moby/moby/issues/53141
+LOST_NAMES_FIXED_IN = (29, 8)
+LOST_NAMES_FIX = "install Docker 29.8 or later; for a new node, set docker_source: docker"
 
 #: Prints the version of the installed engine, if there is one.
 INSTALLED_VERSION = sh("dockerd --version 2>/dev/null | sed -n 's/^Docker version \\([^,]*\\),.*/\\1/p'")
@@ -36,6 +40,11 @@ def version_of(version: str) -> tuple[int, ...]:
 def engine_too_old(version: str) -> bool:
     """Tell whether an engine version is known to be unsupported."""
     return () < version_of(version) < (OLDEST_ENGINE,)
+
+
+def engine_loses_names(version: str) -> bool:
+    """Tell whether an engine version is known to lose service names after a network outage."""
+    return (29,) <= version_of(version) < LOST_NAMES_FIXED_IN
 
 
 def require_supported_engine(host: str, version: str) -> None:

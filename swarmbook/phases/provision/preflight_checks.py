@@ -14,7 +14,14 @@ from swarmbook.book.step import look
 from swarmbook.components.firewall.exposure import public_port_checks
 from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.components.host.distros import family_of, lacks_engine_package
-from swarmbook.components.host.engine_data import OLDEST_ENGINE, engine_too_old
+from swarmbook.components.host.engine_data import (
+    LOST_NAMES_FIX,
+    LOST_NAMES_FIXED_IN,
+    OLDEST_ENGINE,
+    engine_loses_names,
+    engine_too_old,
+    version_of,
+)
 from swarmbook.components.host.readiness import wait_for_first_boot
 from swarmbook.components.images.delivery import needs_first_build
 from swarmbook.images.builder import require_builder
@@ -72,6 +79,7 @@ def preflight_checks(
     for node in nodes:
         rows += _system_checks(node, all_facts[node.name])
         rows += _platform_checks(params, node, all_facts[node.name], all_facts[nodes[0].name].architecture)
+        rows += _lost_names_warnings(params, node, all_facts[node.name])
         rows += _peer_checks(node, nodes, all_facts)
         rows += _subnet_checks(params, node, all_facts)
         rows += _port_checks(params, node, all_facts[node.name])
@@ -148,6 +156,29 @@ def _engine_version_and_fix(params: Params, facts: NodeFacts) -> tuple[str, str]
     if lacks_engine_package(facts.release, facts.engine_package_version):
         return facts.engine_package_version or "the system has no such package", "set docker_source: docker"
     return "to be installed from the system's packages", ""
+
+
+def _lost_names_warnings(params: Params, node: Node, facts: NodeFacts) -> list[Check]:
+    engine = _engine_that_loses_names(params, facts)
+    if not engine:
+        return []
+    actual = f"{engine} can lose service names after a network outage; {LOST_NAMES_FIX}"
+    return [Check(node.name, "Docker's service discovery", "-", actual, ok=True, code=Code.ENGINE_LOSES_NAMES)]
+
+
+def _engine_that_loses_names(params: Params, facts: NodeFacts) -> str:
+    """Describe the engine that the node has or would get, if it is affected; otherwise return an empty string."""
+    if facts.engine_version:
+        return f"Docker {facts.engine_version}" if engine_loses_names(facts.engine_version) else ""
+    if params.docker_source == "docker":
+        return ""
+    candidate = facts.engine_package_version
+    if engine_loses_names(candidate):
+        return f"the system's Docker {candidate}"
+    # The package lists of a new machine may be empty, or predate the update that brought Docker 29 to Ubuntu.
+    if facts.release.get("ID") == "ubuntu" and version_of(candidate) < LOST_NAMES_FIXED_IN:
+        return "Ubuntu's Docker, if it is 29.0 to 29.7,"
+    return ""
 
 
 def _inter_node_ports(params: Params) -> list[Port]:

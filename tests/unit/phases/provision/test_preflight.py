@@ -11,6 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.step_output import check_warning
 from swarmbook.model.subnets import Networks
 from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
@@ -147,6 +148,33 @@ HARMLESS_CASES: dict[str, dict[str, Any]] = {
 @pytest.mark.parametrize("changes", HARMLESS_CASES.values(), ids=HARMLESS_CASES)
 def test_unusual_but_harmless_node_configurations_pass_the_preflight_checks(changes: dict[str, Any]) -> None:
     assert [check for check in run_checks(**changes) if not check.ok] == []
+
+
+UBUNTU = {"ID": "ubuntu", "VERSION_ID": "24.04"}
+
+
+@pytest.mark.parametrize(
+    ("changes", "source", "warns"),
+    [
+        ({"engine_version": "28.5.2+dfsg1"}, "system", False),
+        ({"engine_version": "29.0.0"}, "system", True),
+        ({"engine_version": "29.7.2"}, "docker", True),
+        ({"engine_version": "29.8.0"}, "system", False),
+        ({"engine_package_version": "26.1.5+dfsg1-9"}, "system", False),
+        ({"engine_package_version": "29.1.3-1"}, "system", True),
+        ({"engine_package_version": "29.1.3-1"}, "docker", False),
+        ({"release": UBUNTU}, "system", True),
+        ({"release": UBUNTU, "engine_package_version": "24.0.7-0ubuntu4"}, "system", True),
+        ({"release": UBUNTU, "engine_package_version": "29.8.2-0ubuntu1"}, "system", False),
+        ({"release": UBUNTU, "engine_version": "28.2.2"}, "system", False),
+        ({"release": UBUNTU}, "docker", False),
+    ],
+)
+def test_an_engine_that_loses_service_names_gets_a_warning(changes: dict[str, Any], source: str, warns: bool) -> None:
+    checks = run_checks(params=PARAMS.model_copy(update={"docker_source": source}), **changes)
+    assert all(check.ok for check in checks)
+    assert [check.host for check in checks if check.code is Code.ENGINE_LOSES_NAMES] == (["s1"] if warns else [])
+    assert ("swarmbook explain engine-loses-names" in check_warning(checks)) is warns
 
 
 def test_informational_checks_do_not_fail() -> None:
