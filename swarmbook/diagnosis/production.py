@@ -29,6 +29,7 @@ from swarmbook.components.host.engine_data import LOST_NAMES_FIX, engine_loses_n
 from swarmbook.components.monitoring.alertmanager import deliveries_probe
 from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
+from swarmbook.images.releases import DEFAULT_VERSION
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood
 from swarmbook.state.kit import is_exported
@@ -225,9 +226,9 @@ REQUIREMENTS = (
     ),
     Requirement(
         "consul",
-        "a Consul release that receives security updates",
+        "Consul {}.{} or later, because older series may get no security updates".format(*OLDEST_MAINTAINED),
         "Debian's Consul cannot be upgraded in place, so build the cluster with consul_source: hashicorp; "
-        f"for HashiCorp's Consul, set consul_version to a current release; {_RUN_ADVICE}",
+        f"for HashiCorp's Consul, set consul_version: {DEFAULT_VERSION} or later; {_RUN_ADVICE}",
         lambda facts: (facts.consul_series >= OLDEST_MAINTAINED, ".".join(map(str, facts.consul_series))),
     ),
     Requirement(

@@ -19,7 +19,7 @@ from swarmbook.images.network import ca_bundle
 
 RELEASES_URL = "https://releases.hashicorp.com"
 #: The Consul release that new clusters get.
-DEFAULT_VERSION = "2.0.4"
+DEFAULT_VERSION = "2.1.0"
 #: The Consul version in Debian 11, the last Debian release with a Consul package.
 DEBIAN_VERSION = "1.8.7"
 #: Pass this as `source` to build the lab's machine image as a simulated cloud guest.

@@ -129,7 +129,7 @@ RestoreTarget = Annotated[
 ConsulVersion = Annotated[
     str,
     string_constraints(
-        r"^((1\.22|2\.[1-9]?[0-9])\.[1-9]?[0-9])?$", "a Consul version such as 2.0.4 (1.22.0 or later), or empty", 8
+        r"^((1\.22|2\.[1-9]?[0-9])\.[1-9]?[0-9])?$", "a Consul version such as 2.1.0 (1.22.0 or later), or empty", 8
     ),
 ]
 SecretReference = Annotated[

@@ -17,8 +17,8 @@ from swarmbook.model.checks import Check
 
 #: From this version on, TLS settings have their own stanza. Debian's Consul is older, and HashiCorp's is newer.
 TLS_STANZA_SINCE = (1, 12)
-#: The oldest series that receives security updates. Support for 1.22 ended in October 2026.
-OLDEST_MAINTAINED = (2, 0)
+#: The newest known series. Recent security fixes for older series were released only for Consul Enterprise.
+OLDEST_MAINTAINED = (2, 1)
 _FIRST_FIXED_PATCH: Mapping[tuple[int, ...], int] = {(1, 8): 15, (1, 9): 9, (1, 10): 2}
 #: The maximum number of release series that one Consul upgrade may advance, according to
 #: https://developer.hashicorp.com/consul/docs/upgrade/instructions
@@ -128,13 +128,13 @@ def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]
 
 
 def version_check(version: tuple[int, ...], fallback_reason: str = "") -> list[Check]:
-    """Report the Consul version, and whether it gets security updates."""
+    """Report the Consul version, and whether it lacks security updates."""
     if not version:
         return []
     old = version < TLS_STANZA_SINCE
     origin = " of Debian 11, which gets no security updates" if old else ", HashiCorp's signed release"
     if TLS_STANZA_SINCE <= version < OLDEST_MAINTAINED:
-        origin += ", which gets no security updates"
+        origin += ", which may no longer get security updates"
     actual = f"{_format_version(version)}{origin}"
     if fallback_reason:
         actual += f"; the default release could not be downloaded from {fallback_reason}"

@@ -12,6 +12,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.backup.restic import Contents
 from swarmbook.diagnosis.production import Facts, Server, assess, report
+from swarmbook.images.releases import DEFAULT_VERSION
 from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import load_params
@@ -29,7 +30,7 @@ def facts_of(file: str = "generic", age: timedelta = timedelta(0), **changes: An
     healthy = {
         "servers": {"sw1": Server(True, 2048, 2048)},
         "backups": Contents([Snapshot("a", facts.now - age)], [Segment("b", facts.now - age)]),
-        "consul_series": (2, 0),
+        "consul_series": tuple(map(int, DEFAULT_VERSION.split(".")[:2])),
         "engine_versions": dict.fromkeys(params.nodes, "26.1.5+dfsg1"),
         "receivers": ["email", "heartbeat"],
         "kit_is_current": True,
@@ -64,6 +65,8 @@ def test_the_shipped_parameter_files_use_the_production_profile(file: str) -> No
         ({"consul_series": (1, 8)}, ["consul"]),
         ({"consul_series": (1, 12)}, ["consul"]),
         ({"consul_series": (1, 22)}, ["consul"]),
+        ({"consul_series": (2, 0)}, ["consul"]),
+        ({"consul_series": (2, 2)}, []),
         ({"services": lambda stack: []}, ["endpoint", "monitoring", "schedule", "alerts", "heartbeat"]),
         ({"receivers": ["heartbeat"], "kit_is_current": False}, ["alerts", "kit"]),
         ({"with_endpoint": False}, ["endpoint"]),

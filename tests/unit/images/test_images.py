@@ -109,7 +109,7 @@ def test_the_newest_untampered_image_of_a_recipe_is_used(monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize(
-    ("version", "current", "taken"), [("", "", "2.0.4"), ("", "1.22.5", "1.22.5"), ("2.0.4", "1.22.5", "2.0.4")]
+    ("version", "current", "taken"), [("", "", "2.1.0"), ("", "2.0.4", "2.0.4"), ("2.1.0", "2.0.4", "2.1.0")]
 )
 def test_an_image_is_reused_only_if_it_has_the_required_consul_version(
     monkeypatch: pytest.MonkeyPatch, version: str, current: str, taken: str
@@ -117,7 +117,6 @@ def test_an_image_is_reused_only_if_it_has_the_required_consul_version(
     recipe = Recipe("consul", "a", "auto", version, current)
     tags = {
         "2.1.0": f"{recipe.tag}-{'ef' * 6}",
-        "1.22.5": f"{recipe.tag}-{'ab' * 6}",
         "2.0.4": f"{recipe.tag}-{'cd' * 6}",
     }
     listed = [Image(each, (tag,), labels={CONSUL_VERSION: each}) for each, tag in tags.items()]

@@ -222,7 +222,7 @@ def test_the_licence_notice_is_shown_until_the_cluster_has_a_consul_image(tmp_pa
     assert f"consul/blob/v{DEFAULT_VERSION}/LICENSE" in download_notice(tmp_path, Params())
     pin(tmp_path, {"consul": f"{recipe_of(Params(), 'consul').tag}-0123456789ab"})
     assert download_notice(tmp_path, Params()) == ""
-    assert "v2.1.0" in download_notice(tmp_path, Params(consul_version="2.1.0"))
+    assert "v2.0.4" in download_notice(tmp_path, Params(consul_version="2.0.4"))
 
 
 def test_the_consul_version_parameter_documents_the_default_version() -> None:

@@ -106,7 +106,7 @@ def test_the_deployed_consul_version_is_read_from_any_node_that_has_the_server_i
     ("values", "words"),
     [
         ({"consul_version": "1.21.0"}, "1.22.0"),
-        ({"consul_version": "latest"}, "2.0.4"),
+        ({"consul_version": "latest"}, "2.1.0"),
         ({"consul_version": "2.0.4", "consul_source": "debian"}, "only Consul 1.8.7"),
     ],
 )
