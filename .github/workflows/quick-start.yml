@@ -5,6 +5,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  # New releases of Docker, Consul or Debian's packages can break a build without any commit.
+  schedule:
+    - cron: "17 5 * * 1"
   workflow_dispatch:
 
 permissions:
