@@ -71,6 +71,7 @@ class ContainerSpec:
         address: The container's address on that network.
         publish: The port on 127.0.0.1 for each TCP port. None selects a free port, which changes at each start.
         runs_systemd: Use a private cgroup namespace and unmask /proc and /sys, to run systemd and an inner engine.
+        network_of: The ID of a running container whose network namespace this container shares.
     """
 
     image: str
@@ -89,6 +90,7 @@ class ContainerSpec:
     entrypoint: Sequence[str] = ()
     auto_remove: bool = False
     read_only_volumes: Mapping[str, str] = field(default_factory=dict)
+    network_of: str = ""
 
 
 @dataclass(frozen=True)
@@ -171,6 +173,8 @@ class Containers:
         )
         if spec.auto_remove:
             config["AutoRemove"] = True
+        if spec.network_of:
+            config["NetworkMode"] = f"container:{spec.network_of}"
         if spec.runs_systemd:
             config["CgroupnsMode"] = "private"
             # The equivalent of `--security-opt systempaths=unconfined`. The inner engine writes below /proc and /sys.

@@ -11,7 +11,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-REAL, PUBLIC_PORT, REAL_PORT = "/usr/local/bin/consul.real", 8501, 18501
+REAL = "/usr/local/bin/consul.real"
+NODE = json.loads(Path("/etc/swarmbook/consul/node.json").read_text())
+PUBLIC_PORT = NODE["ports"]["https"]
+REAL_PORT = PUBLIC_PORT + 10000
 
 
 def translated(files):
@@ -37,7 +40,8 @@ class Proxy(socketserver.StreamRequestHandler):
         method, path, _ = first.decode().split()
         request = b"".join([f"{method} {path} HTTP/1.0\r\n".encode(), *headers, b"\r\n", self.rfile.read(length)])
         context = ssl.create_default_context(cafile="/run/consul/ca.pem")
-        with context.wrap_socket(socket.create_connection(("127.0.0.1", REAL_PORT)), server_hostname="self-test") as to:
+        connection = socket.create_connection(("127.0.0.1", REAL_PORT))
+        with context.wrap_socket(connection, server_hostname=NODE["node_name"]) as to:
             to.sendall(request)
             head, _, body = to.makefile("rb").read().partition(b"\r\n\r\n")
         if path.startswith(os.environ["REPLY_PATH"]):

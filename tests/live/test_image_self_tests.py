@@ -1,12 +1,15 @@
 """An image that would not work fails its self-test on the control host, before anything is ordered."""
 
 import io
+import json
 import secrets
 from pathlib import Path
 
 import pytest
 
 from swarmbook.base.errors import WorldError
+from swarmbook.base.secrets import gossip_key
+from swarmbook.components.consul import self_test
 from swarmbook.components.consul.self_test import ensure_tested
 from swarmbook.docker.archive import build_tar
 from swarmbook.docker.host_engine import ensure_engine
@@ -97,6 +100,24 @@ def test_the_error_names_the_configuration_that_consul_rejected(release):
     with pytest.raises(WorldError) as caught:
         ensure_tested(ensure_engine(), tag, 120)
     assert caught.value.where.startswith("consul validate") and "tls" in caught.value.seen
+
+
+@pytest.mark.parametrize(("node", "where"), [("server-2", "/v1/status/leader"), ("client", "consul-health")])
+def test_a_consul_agent_that_cannot_join_fails_the_self_test(release, docker_engine, monkeypatch, node, where):
+    _, tag = release("/nothing", "a", "b")
+    agent_files = self_test._agent_files
+
+    def damaged_files(desired, name):
+        files = agent_files(desired, name)
+        if name == node:
+            files["run/secrets/keys.json"] = json.dumps({"encrypt": gossip_key()})
+        return files
+
+    monkeypatch.setattr(self_test, "_agent_files", damaged_files)
+    with pytest.raises(WorldError) as caught:
+        ensure_tested(ensure_engine(), tag, 30)
+    assert caught.value.code.value == "image-self-test-failed" and where in caught.value.where
+    assert docker_engine.api.containers(all=True, filters={"ancestor": tag}) == []
 
 
 def test_the_consul_image_has_its_licence(docker_engine):

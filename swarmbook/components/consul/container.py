@@ -31,24 +31,41 @@ _SEND_REQUEST_SCRIPT = (
 class ConsulContainer(BaseAdapter):
     """A container with an agent's files. It is also the transport adapter for that agent's API.
 
-    Attributes:
-        last_request: The most recent command or API request.
+    Args:
+        history: The list to which each command and API request is appended.
+        network_of: Another container, whose loopback interface this container shares.
     """
 
-    def __init__(self, engine: Engine, image: str, files: Mapping[str, str | bytes], node: str) -> None:
+    def __init__(
+        self,
+        engine: Engine,
+        image: str,
+        files: Mapping[str, str | bytes],
+        node: str,
+        *,
+        history: list[str],
+        network_of: ConsulContainer | None,
+    ) -> None:
         super().__init__()
         self._containers = Containers(engine)
         self._node = node
-        self.last_request = ""
-        self._id = self._containers.create(
-            ContainerSpec(image, {}, {}, Privileges(), entrypoint=["sleep", str(_LIFETIME_S)], auto_remove=True)
+        self._history = history
+        spec = ContainerSpec(
+            image,
+            labels={},
+            volumes={},
+            privileges=Privileges(),
+            entrypoint=["sleep", str(_LIFETIME_S)],
+            auto_remove=True,
+            network_of=network_of._id if network_of else "",
         )
+        self._id: str = self._containers.create(spec)
         self._containers.put(self._id, "/", build_tar(files))
         self._containers.start(self._id)
 
     def run(self, script: str) -> str:
         """Run a shell script and return its output. Raise WorldError if the script fails."""
-        self.last_request = script
+        self._history.append(script)
         result = self._containers.run(self._id, ["sh", "-c", script])
         if not result.ok:
             raise WorldError(f"exit code {result.exit}", seen=result.output.strip()[-1000:])
@@ -67,11 +84,12 @@ class ConsulContainer(BaseAdapter):
         return ConsulApi(self._node, Endpoint("127.0.0.1", port), ca, token, adapter=self)
 
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
-        self.last_request = f"{request.method} {request.path_url}"
+        request_line = f"{request.method} {request.path_url}"
+        self._history.append(request_line)
         # Use HTTP/1.0, which has no chunked responses and closes the connection after one response.
         headers = {**request.headers, "Host": self._node, "Accept-Encoding": "identity", "Connection": "close"}
         body = request.body.decode() if isinstance(request.body, bytes) else str(request.body or "")
-        lines = [f"{self.last_request} HTTP/1.0", *(f"{name}: {value}" for name, value in headers.items()), "", body]
+        lines = [f"{request_line} HTTP/1.0", *(f"{name}: {value}" for name, value in headers.items()), "", body]
         arguments = ["\r\n".join(lines), urlsplit(str(request.url)).netloc, f"{FOLDER}/ca.pem", self._node]
         output = self._containers.run(self._id, ["sh", "-c", _SEND_REQUEST_SCRIPT, "sh", *arguments]).output
         if not output.startswith("HTTP/"):
