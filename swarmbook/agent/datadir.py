@@ -21,7 +21,7 @@ from swarmbook.agent.history import (
     read_forks,
     read_position,
 )
-from swarmbook.agent.paths import CONFIG, DATA, EVICTED_MARKER, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET
+from swarmbook.agent.paths import CONFIG, DATA, EVICTED_MARKER, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET, UNCOMPARED
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, as_mysql, log, show_errors
 from swarmbook.agent.startup import StartupOrders, View
 
@@ -89,6 +89,7 @@ def prepare() -> None:
     make_datadir()
     make_folder(ROOT / "tmp", "0700")
     make_folder(ROOT / "commit-index")
+    make_folder(UNCOMPARED)
     make_folder(RUN, owner="root")
     make_folder(SOCKET.parent, "0755")
     remove(*RUN.iterdir(), *SOCKET.parent.iterdir())

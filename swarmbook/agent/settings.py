@@ -77,7 +77,8 @@ require_secure_transport = ON
 
 [mariadbd]
 wsrep_on = ON
-wsrep_provider = /usr/lib/galera/libgalera_smm.so
+# Galera, with corrections to how it replicates schema changes
+wsrep_provider = /usr/lib/galera/safe_ddl.so
 wsrep_provider_options = "{options}"
 wsrep_cluster_name = {cluster}
 wsrep_cluster_address = gcomm://{peers}

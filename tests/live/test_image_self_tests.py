@@ -134,8 +134,22 @@ def test_the_consul_image_has_its_licence(docker_engine):
         ("sed -i s/MyISAM/MyOTHR/ /usr/lib/mysql/plugin/prefer_innodb.so", "ENGINE=MyISAM created MyISAM"),
         ("sed -i /GALERA_STAY_S/d /usr/bin/wsrep_sst_mariabackup", "GALERA_STAY_S"),
         ("rm /usr/lib/galera/safe_tls_shutdown.so", "safe_tls_shutdown"),
+        ("sed -i 's/socat -b 65536/socat/; s/[*]retry=[*])/never)/' /usr/bin/wsrep_sst_mariabackup", ""),
+        ("sed -i s/SSL_shutdown/SSL_shutdowX/g /usr/lib/galera/safe_tls_shutdown.so", "SSL_shutdown"),
+        ("sed -i s/DEFINER/DEFINEX/ /usr/lib/mysql/plugin/prefer_innodb.so", "definers"),
+        ("cp /usr/lib/galera/libgalera_smm.so /usr/lib/galera/safe_ddl.so", "safe_ddl"),
     ],
-    ids=["intact", "missing plugin", "ineffective plugin", "missing patch", "missing library"],
+    ids=[
+        "intact",
+        "missing plugin",
+        "ineffective plugin",
+        "missing patch",
+        "missing library",
+        "missing speed patches",
+        "unused library",
+        "kept definer",
+        "stock provider",
+    ],
 )
 def test_the_mariadb_self_test_detects_a_damaged_image(docker_engine, damage, named):
     tag, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))

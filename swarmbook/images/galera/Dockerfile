@@ -3,7 +3,7 @@
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
-COPY force_binlog.c prefer_innodb.c rewrite.h safe_tls_shutdown.c /usr/share/swarmbook/
+COPY *.c *.h /usr/share/swarmbook/
 
 # Do all downloads in one step. After a cached step, a later one could ask for a version that the mirror has dropped.
 #
@@ -39,6 +39,8 @@ RUN set -eu; \
         gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
             -o "/usr/lib/mysql/plugin/$plugin.so" "/usr/share/swarmbook/$plugin.c"; \
     done; \
+    gcc -O2 -Wall -Werror -s -shared -fPIC -I usr/include/mariadb/server -o /usr/lib/galera/safe_ddl.so /usr/share/swarmbook/safe_ddl.c \
+        -Wl,--no-as-needed /usr/lib/galera/libgalera_smm.so -Wl,-rpath,/usr/lib/galera; \
     gcc -O2 -Wall -Werror -s -shared -fPIC -o /usr/lib/galera/safe_tls_shutdown.so /usr/share/swarmbook/safe_tls_shutdown.c \
         -l:libssl.so.3 -l:libcrypto.so.3; \
     cp -rL /usr/share/zoneinfo zoneinfo; \
@@ -65,7 +67,7 @@ RUN set -eu; \
     mariadbd --version | sed 's/.*Ver \([0-9]*\.[0-9]*\)\..*/\1/' > /usr/share/swarmbook/series; \
     mariadbd --version; mariadb-backup --version; mariadb-dump --version; mariadb-admin --version; mariadb-check --version; mariadb-binlog --version
 
-# Patch the SST script. The self-test below fails the build if a patch did not match.
+# Patch the SST script. The self-test below fails the build if one of the last two patches, which protect data, did not match.
 RUN sed -i /usr/bin/wsrep_sst_mariabackup \
     # The donor's SST script sleeps for ten seconds between its two connections to the joiner (the position, then the
     # backup), and no setting disables that. The sleep covers a race: the joiner's second socat listens only after the

@@ -1,40 +1,117 @@
 /*
-  An audit plugin that turns sql_log_bin back on in a session whose changes Galera replicates.
+  An audit plugin that makes a session log exactly the changes that it commits, if Galera replicates them.
 
-  The other members log such changes anyway. Without this plugin, this member's binary log would lack them, and they could not
-  be told from statements that wrote nothing. See docs/decisions/backups.md.
+  - It turns sql_log_bin back on. The other members log such changes anyway. This member's binary log would lack them, and they
+    could not be told from statements that wrote nothing. See docs/decisions/backups.md.
+  - It turns unique_checks back on, so that InnoDB does not insert in bulk. A statement that fails during a bulk insert also undoes
+    the transaction's earlier statements, but their rows are still logged and replicated.
+  - Without binary logs, it makes the server remove a failed statement's rows from its transaction's write set. The server would
+    remove only the last 8 KiB of rows, and the other members would commit the rest.
+  - It makes CREATE TABLE ... SELECT log the table's whole definition, in the character set that the event declares.
 */
-#include <string.h>
 #include <mysql/plugin_audit.h>
+#include "session.h"
 
-/* Exported by the server. Their headers are not usable from C. */
-extern char opt_bin_log;
-char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd);
-void *find_variable(const char *name, size_t length) __asm__("_Z19intern_find_sys_varPKcm");
-void *session_value(void *variable, MYSQL_THD thd, void *base) __asm__("_ZNK7sys_var17session_value_ptrEP3THDPK25st_mysql_const_lex_string");
+extern char opt_bin_log, wsrep_emulate_bin_log;
+extern const struct charset_info_st my_charset_utf8mb4_general_ci;
+bool thd_is_slave(const MYSQL_THD thd);
+char wsrep_thd_is_applying(const MYSQL_THD thd), wsrep_thd_is_local_toi(const MYSQL_THD thd);
+void create_log_cache(MYSQL_THD thd) __asm__("_ZN3THD21binlog_setup_trx_dataEv");
+void join_log_to_statement(MYSQL_THD thd, bool also_to_transaction) __asm__("_Z29wsrep_register_binlog_handlerP3THDb");
 
 #define OPTION_BIN_LOG (1ULL << 18)
+#define OPTION_NOT_AUTOCOMMIT (1ULL << 19)
+#define OPTION_BEGIN (1ULL << 20)
+#define OPTION_RELAXED_UNIQUE_CHECKS (1ULL << 27)
+/* The modes from POSTGRESQL to ANSI, with which SHOW CREATE TABLE leaves out options. */
+#define MODES_THAT_OMIT_OPTIONS ((1ULL << 19) - (1ULL << 8))
+#define SQLCOM_CREATE_TABLE 1
 
-static void *sql_log_bin, *options;
+static void *sql_log_bin, *options, *sql_mode, *character_set_client;
+
+/* The settings of a session whose CREATE TABLE ... SELECT is running. A statement stays on one thread. */
+static __thread struct
+{
+  MYSQL_THD thd;
+  unsigned long long sql_mode;
+  const struct charset_info_st *character_set;
+} saved;
 
 static int init(void *plugin)
 {
-  sql_log_bin = find_variable("sql_log_bin", strlen("sql_log_bin"));
+  sql_log_bin = variable("sql_log_bin");
   /* This variable is one bit of the session's options, so its address is that of all the options. */
-  options = find_variable("sql_log_off", strlen("sql_log_off"));
-  return !sql_log_bin || !options;
+  options = variable("sql_log_off");
+  sql_mode = variable("sql_mode");
+  character_set_client = variable("character_set_client");
+  return !sql_log_bin || !options || !sql_mode || !character_set_client;
+}
+
+static void correct_options(MYSQL_THD thd)
+{
+  unsigned long long *bits = session_value(options, thd, NULL);
+  char *logs;
+  if (*bits & OPTION_RELAXED_UNIQUE_CHECKS) *bits &= ~OPTION_RELAXED_UNIQUE_CHECKS;
+  if (opt_bin_log && !*(logs = session_value(sql_log_bin, thd, NULL)))
+  {
+    *logs = 1;
+    *bits |= OPTION_BIN_LOG;
+  }
+}
+
+/* Tells whether a statement that may write rows is about to begin. Those in triggers and functions belong to their caller. */
+static int begins_writing(MYSQL_THD thd, unsigned int event_class, const void *event)
+{
+  const struct mysql_event_table *table = event;
+  const struct mysql_event_general *general = event;
+  if (event_class == MYSQL_AUDIT_TABLE_CLASS)
+    return table->event_subclass == MYSQL_AUDIT_TABLE_LOCK && !table->read_only && strcmp(table->database.str, "mysql");
+  /* Under LOCK TABLES, a statement locks no table. */
+  return (is_new_query(thd, general) || is_command(general, "Execute")) && holds_table_locks(thd);
+}
+
+/* Lets a rollback of the statement truncate the write set, as it does with binary logs. */
+static void allow_statement_rollback(MYSQL_THD thd)
+{
+  if (wsrep_thd_is_local_toi(thd) || thd_sql_command(thd) == SQLCOM_CREATE_TABLE) return;
+  create_log_cache(thd);
+  join_log_to_statement(thd, false);
+}
+
+/* The statement has been parsed, and the server is about to log the output of SHOW CREATE TABLE. */
+static void prepare_definition(MYSQL_THD thd)
+{
+  unsigned long long *mode = session_value(sql_mode, thd, NULL);
+  const struct charset_info_st **character_set = session_value(character_set_client, thd, NULL);
+  if (saved.thd || thd_sql_command(thd) != SQLCOM_CREATE_TABLE || wsrep_thd_is_local_toi(thd)) return;
+  saved.thd = thd;
+  saved.sql_mode = *mode;
+  saved.character_set = *character_set;
+  *mode &= ~MODES_THAT_OMIT_OPTIONS;
+  *character_set = &my_charset_utf8mb4_general_ci;
+}
+
+static void restore_settings(MYSQL_THD thd)
+{
+  unsigned long long *mode = session_value(sql_mode, thd, NULL);
+  /* After SET STATEMENT, the server has already restored the mode. */
+  if (*mode == (saved.sql_mode & ~MODES_THAT_OMIT_OPTIONS)) *mode = saved.sql_mode;
+  *(const struct charset_info_st **) session_value(character_set_client, thd, NULL) = saved.character_set;
+  saved.thd = NULL;
 }
 
 /* Runs before and after each statement, and whenever a statement locks, creates, alters or drops a table. */
 static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)
 {
-  char *enabled;
-  if (!opt_bin_log || !thd || *(enabled = session_value(sql_log_bin, thd, NULL))) return;
-  if (wsrep_on(thd) && !wsrep_thd_is_applying(thd))
-  {
-    *enabled = 1;
-    *(unsigned long long *) session_value(options, thd, NULL) |= OPTION_BIN_LOG;
-  }
+  unsigned int subclass = *(const unsigned int *) event;
+  if (!thd) return;
+  if (saved.thd == thd && event_class == MYSQL_AUDIT_GENERAL_CLASS && subclass == MYSQL_AUDIT_GENERAL_STATUS) restore_settings(thd);
+  if (!wsrep_on(thd) || wsrep_thd_is_applying(thd)) return;
+  correct_options(thd);
+  if (wsrep_emulate_bin_log && thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN) && begins_writing(thd, event_class, event))
+    allow_statement_rollback(thd);
+  /* A replica's thread reports no end of its statements, and gets definitions that are already complete. */
+  if (event_class == MYSQL_AUDIT_TABLE_CLASS && subclass == MYSQL_AUDIT_TABLE_CREATE && !thd_is_slave(thd)) prepare_definition(thd);
 }
 
 static struct st_mysql_audit descriptor = {
@@ -43,6 +120,6 @@ static struct st_mysql_audit descriptor = {
 maria_declare_plugin(force_binlog)
 {
   MYSQL_AUDIT_PLUGIN, &descriptor, "force_binlog", "swarmbook", "Logs every change that Galera replicates",
-  PLUGIN_LICENSE_BSD, init, NULL, 0x0100, NULL, NULL, "1.0", MariaDB_PLUGIN_MATURITY_STABLE
+  PLUGIN_LICENSE_BSD, init, NULL, 0x0101, NULL, NULL, "1.1", MariaDB_PLUGIN_MATURITY_STABLE
 }
 maria_declare_plugin_end;

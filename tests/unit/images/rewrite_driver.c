@@ -10,8 +10,9 @@ static int may_set_definer(void *privileged)
 void rewrite_query(char *text, long length, int privileged, int backslash_escapes, int ascii_trail_bytes)
 {
   char database[] = "app";
-  query q = {text + length, {database, database + 3}, ",app.kept,", 110809, may_set_definer, &privileged, backslash_escapes, ascii_trail_bytes};
-  rewrite(&q, text);
+  query q = {text + length, 110809, backslash_escapes, ascii_trail_bytes};
+  context session = {{database, database + 3}, ",app.kept,", may_set_definer, &privileged};
+  rewrite(&q, &session, text);
 }
 
 static const char *fragments[] = {

@@ -1,0 +1,243 @@
+/*
+  Finds the parts of a schema change that can give different results on the members.
+
+  The rules for untrusted input in tokens.h also apply here.
+*/
+#pragma once
+#include "tokens.h"
+
+/* How the rows that ALTER TABLE writes can differ between members, in order of severity. */
+typedef enum
+{
+  SAME_ROWS,
+  DEPENDS_ON_ROW_ORDER, /* only a primary key gives the members the same order */
+  UNKNOWN_ROWS,
+  DIFFERENT_ROWS
+} row_effect;
+
+typedef struct
+{
+  token settings_end; /* the FOR of SET STATEMENT, or an empty token */
+  token verb;         /* such as CREATE */
+  token object;       /* such as TABLE; empty for an object without rules, such as a user */
+  int ignore;         /* ALTER IGNORE */
+} statement;
+
+/* The functions whose value depends on the member or on the client's login. The time is replicated with the statement. */
+static const char *const member_functions[] = {
+  "UUID", "UUID_SHORT", "UUID_V4", "UUID_V7", "SYS_GUID", "RAND", "RANDOM_BYTES", "ENCRYPT", "SYSDATE", "NEXTVAL", "LASTVAL", "SETVAL",
+  "USER", "SESSION_USER", "SYSTEM_USER", "CURRENT_USER", "CURRENT_ROLE", NULL};
+/* Those of them that need no parentheses. */
+static const char *const member_keywords[] = {"CURRENT_USER", "CURRENT_ROLE", "SESSION_USER", "SYSDATE", "@", NULL};
+static const char *const objects[] = {
+  "TABLE", "TABLES", "INDEX", "SEQUENCE", "VIEW", "TRIGGER", "PROCEDURE", "FUNCTION", "PACKAGE", "EVENT", "DATABASE", "SCHEMA", NULL};
+
+static inline int is_empty(token t)
+{
+  return t.start == t.end;
+}
+
+static inline int is_any(token t, const char *const *words)
+{
+  for (; *words; words++)
+    if (is(t, *words)) return 1;
+  return 0;
+}
+
+#define IS_ANY(t, ...) is_any(t, (const char *const[]) {__VA_ARGS__, NULL})
+
+static inline token after(const query *q, token t)
+{
+  return next(q, t.end);
+}
+
+static inline int ends_statement(token t)
+{
+  return is_empty(t) || is(t, ";");
+}
+
+/* Returns the statement's first token from `t` on that is `word` and stands outside parentheses, or an empty token. */
+static inline token find_outer(const query *q, token t, const char *word)
+{
+  for (long depth = 0; !ends_statement(t) && (depth || !is(t, word)); t = after(q, t)) depth += is(t, "(") - is(t, ")");
+  return ends_statement(t) ? (token) {q->end, q->end} : t;
+}
+
+static inline statement read_statement(const query *q, char *start)
+{
+  token none = {q->end, q->end}, last = none, t;
+  statement s = {none, next(q, start), none, 0};
+  while (is(s.verb, "SET") && is(after(q, s.verb), "STATEMENT"))
+  {
+    s.settings_end = find_outer(q, s.verb, "FOR");
+    s.verb = after(q, s.settings_end);
+  }
+  if (!IS_ANY(s.verb, "CREATE", "ALTER", "DROP", "RENAME", "OPTIMIZE", "REPAIR")) return s;
+  for (t = after(q, s.verb); !ends_statement(t); last = t, t = after(q, t))
+  {
+    if (is(last, "=") || is(last, "@")) continue; /* a part of a definer */
+    if (is_any(t, objects)) s.object = t;
+    if (is_any(t, objects) || IS_ANY(t, "USER", "ROLE", "SERVER")) break;
+    s.ignore |= is(t, "IGNORE");
+  }
+  return s;
+}
+
+static inline int is_statement(const statement *s, const char *verb, const char *object)
+{
+  return is(s->verb, verb) && is(s->object, object);
+}
+
+static inline int builds_table(const statement *s)
+{
+  int is_table = IS_ANY(s->object, "TABLE", "TABLES", "SEQUENCE");
+  return is(s->object, "INDEX") || (is_table && IS_ANY(s->verb, "CREATE", "ALTER", "OPTIMIZE", "REPAIR"));
+}
+
+static inline int has_existence_clause(const query *q, const statement *s)
+{
+  return is(after(q, s->object), "IF");
+}
+
+static inline row_effect worse(row_effect a, row_effect b)
+{
+  return a > b ? a : b;
+}
+
+/* Classifies the token `t` of an expression. `last` is the token before it. */
+static inline row_effect effect_of_token(const query *q, token last, token t)
+{
+  token following = after(q, t);
+  if (is_any(t, member_keywords)) return DIFFERENT_ROWS;
+  if (is(last, "VALUE") && is(t, "FOR")) return DIFFERENT_ROWS;
+  if (is(last, ".") && IS_ANY(t, "NEXTVAL", "CURRVAL")) return DIFFERENT_ROWS;
+  if (!is(following, "(") || !is_any(unquoted(t), member_functions)) return SAME_ROWS;
+  /* With a seed, RAND gives every member the same series of values. */
+  if (is(unquoted(t), "RAND") && !is(after(q, following), ")")) return DEPENDS_ON_ROW_ORDER;
+  return DIFFERENT_ROWS;
+}
+
+/* Tells whether text that could not be split into tokens may call one of member_functions. */
+static inline int may_call_member_function(const char *p, const char *end)
+{
+  for (; p < end; p++)
+  {
+    if (*p == '@' || starts(p, end, "AUTO_INCREMENT") || starts(p, end, "SERIAL") || starts(p, end, "VALUE")) return 1;
+    for (const char *const *name = member_functions; *name; name++)
+      if (starts(p, end, *name)) return 1;
+  }
+  return 0;
+}
+
+static inline token column_name(const query *q, token keyword)
+{
+  token name = after(q, keyword);
+  while (IS_ANY(name, "COLUMN", "IF", "NOT", "EXISTS", "(")) name = after(q, name);
+  return unquoted(name);
+}
+
+typedef struct
+{
+  int (*has_column)(void *table, token name);
+  void *table;
+  int has_insert_id; /* the session has chosen its next AUTO_INCREMENT value */
+} altered_table;
+
+/* Classifies an ALTER TABLE statement. Only a new column fills the existing rows with its default. */
+static inline row_effect effect_on_rows(const query *q, const statement *s, const altered_table *table)
+{
+  enum { OTHER, ADD, ADD_IF_MISSING, EDIT } clause = OTHER;
+  row_effect effect = s->ignore ? DEPENDS_ON_ROW_ORDER : SAME_ROWS;
+  row_effect on_existing_columns = SAME_ROWS; /* counts only if the statement replaces a column */
+  int adds = 0, removes = 0, in_list = 0, in_default = 0, is_new = -1;
+  long depth = 0;
+  token column = s->object, last = s->object;
+  for (token t = after(q, last); !is_empty(t); last = t, t = after(q, t))
+  {
+    row_effect found = SAME_ROWS;
+    int is_keyword = !depth && !is(last, ".");
+    depth += is(t, "(") - is(t, ")");
+    removes |= is_keyword && IS_ANY(t, "DROP", "CHANGE", "RENAME");
+    if (is_keyword && clause == OTHER && IS_ANY(t, "ADD", "ALTER", "CHANGE", "MODIFY"))
+    {
+      token first = is(after(q, t), "COLUMN") ? after(q, after(q, t)) : after(q, t);
+      clause = !is(t, "ADD") ? EDIT : is(first, "IF") ? ADD_IF_MISSING : ADD;
+      adds |= clause != EDIT;
+      while (IS_ANY(first, "IF", "NOT", "EXISTS")) first = after(q, first);
+      in_list = is(first, "(");
+      column = column_name(q, t);
+      is_new = -1;
+    }
+    else if (is(t, ",") && !depth) clause = OTHER, in_default = 0;
+    else if (is(t, ",") && depth == 1 && in_list) column = column_name(q, t), is_new = -1, in_default = 0;
+    else if (clause == OTHER) continue;
+    else if (IS_ANY(t, "REFERENCES", "CHECK", "AFTER", "PARTITION")) in_default = 0;
+    else if (IS_ANY(t, "AUTO_INCREMENT", "SERIAL")) effect = worse(effect, table->has_insert_id ? DIFFERENT_ROWS : DEPENDS_ON_ROW_ORDER);
+    else if (is(t, "DEFAULT")) in_default = 1;
+    else if (in_default) found = effect_of_token(q, last, t);
+    if (found == SAME_ROWS) continue;
+    if (is_new < 0) is_new = clause == ADD || !table->has_column(table->table, column);
+    if (is_new && adds) effect = worse(effect, found);
+    else if (clause == ADD_IF_MISSING) on_existing_columns = worse(on_existing_columns, found);
+    else if (adds && removes) effect = worse(effect, UNKNOWN_ROWS);
+  }
+  if (removes) effect = worse(effect, on_existing_columns);
+  return may_call_member_function(last.end, q->end) ? worse(effect, UNKNOWN_ROWS) : effect;
+}
+
+/* Tells whether a name stands where a schedule needs a value. It can only be a variable of a stored program. */
+static inline int is_program_variable(const query *q, token last, token t)
+{
+  token following = after(q, t);
+  int is_name = *t.start == '`' || (in_word(*t.start) && !is_digit(*t.start));
+  if (!is_name || !IS_ANY(last, "AT", "EVERY", "STARTS", "ENDS", "INTERVAL")) return 0;
+  if (is(following, "(") || (!is_empty(following) && is_quote(*following.start))) return 0;
+  return !IS_ANY(t, "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME", "LOCALTIME", "LOCALTIMESTAMP", "UTC_TIMESTAMP", "UTC_DATE",
+                 "UTC_TIME", "INTERVAL", "CASE");
+}
+
+/* Tells whether the members would compute different times for CREATE EVENT or ALTER EVENT. */
+static inline int has_member_schedule(const query *q, const statement *s)
+{
+  token last = find_outer(q, s->object, "SCHEDULE");
+  for (token t = after(q, last); !is_empty(t) && !IS_ANY(t, "DO", "RENAME"); last = t, t = after(q, t))
+    if (effect_of_token(q, last, t) == DIFFERENT_ROWS || is_program_variable(q, last, t)) return 1;
+  return 0;
+}
+
+/* Tells whether a statement names the character set utf8 or one of its collations, whose meaning depends on old_mode. */
+static inline int names_utf8(const query *q, const statement *s)
+{
+  for (token t = s->verb; !is_empty(t); t = after(q, t))
+    if (IS_ANY(unquoted(t), "utf8", "_utf8") || starts(unquoted(t).start, t.end, "utf8_")) return 1;
+  return 0;
+}
+
+static inline int is_ascii(token text)
+{
+  while (text.start < text.end && (unsigned char) *text.start < 128) text.start++;
+  return is_empty(text);
+}
+
+static inline int has_token(const query *q, token t, const char *word)
+{
+  while (!ends_statement(t) && !is(t, word)) t = after(q, t);
+  return !ends_statement(t);
+}
+
+/* Returns the safe form of a statement that the server would run on this member alone, or NULL. It has not been parsed yet. */
+static inline const char *find_unreplicated(const query *q, char *start, int is_administrator)
+{
+  statement s = read_statement(q, start);
+  token partition;
+  if (is(s.verb, "ALTER") && IS_ANY(s.object, "FUNCTION", "PROCEDURE"))
+    return "ALTER is not replicated for a routine. Use CREATE OR REPLACE";
+  if (!is(s.object, "TABLE")) return NULL;
+  if (is(s.verb, "ALTER") && !is_administrator && is(after(q, find_outer(q, s.object, "DISCARD")), "TABLESPACE"))
+    return "DISCARD TABLESPACE is not replicated. Use TRUNCATE, and import the rows";
+  if (!is(s.verb, "CREATE") || q->version >= 110000) return NULL;
+  partition = find_outer(q, s.object, "PARTITION");
+  if (is(after(q, partition), "BY") && has_token(q, partition, "SELECT"))
+    return "this version does not replicate CREATE ... SELECT for a partitioned table. Use CREATE TABLE, and then INSERT ... SELECT";
+  return NULL;
+}

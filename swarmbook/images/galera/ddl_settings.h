@@ -1,0 +1,122 @@
+/* Writes the settings of a session that can change the result of a schema change, and that Galera does not replicate. */
+#pragma once
+#include <pthread.h>
+#include <mysql.h>
+#include "query_event.h"
+#include "session.h"
+
+/* The structure of this lock begins with a POSIX mutex. */
+extern pthread_mutex_t LOCK_global_system_variables;
+const void *value_address(void *variable, MYSQL_THD thd, enum enum_var_type scope, const MYSQL_CONST_LEX_STRING *base)
+  __asm__("_ZNK7sys_var9value_ptrEP3THD13enum_var_typePK25st_mysql_const_lex_string");
+long long integer_value(void *variable, bool *is_null, MYSQL_THD thd, enum enum_var_type scope, const MYSQL_CONST_LEX_STRING *base)
+  __asm__("_ZN7sys_var7val_intEPbP3THD13enum_var_typePK25st_mysql_const_lex_string");
+MYSQL_TIME statement_time(MYSQL_THD thd) __asm__("_ZN3THD16query_start_TIMEEv");
+
+/* The value of character_set_collations. A character set and a collation both begin with their ID. */
+typedef struct
+{
+  struct { const unsigned int *character_set, *collation; } pairs[8];
+  unsigned int count;
+} collation_map;
+
+/* KEYWORDS is one or more of a variable's allowed values. */
+typedef enum { INTEGER, KEYWORDS, TEXT } value_kind;
+
+/* A server that lacks one of these variables skips it. */
+static const struct { const char *name; value_kind kind; } replicated_settings[] = {
+  /* These change the definition, or decide whether the statement fails. */
+  {"alter_algorithm", KEYWORDS},
+  {"innodb_compression_default", INTEGER},
+  {"innodb_default_encryption_key_id", INTEGER},
+  {"innodb_ft_enable_stopword", INTEGER},
+  {"innodb_ft_user_stopword_table", TEXT},
+  {"innodb_strict_mode", INTEGER},
+  {"mhnsw_default_distance", KEYWORDS},
+  {"mhnsw_default_m", INTEGER},
+  {"sql_quote_show_create", INTEGER},
+  {"system_versioning_alter_history", KEYWORDS},
+  /* These change the values that ALTER TABLE computes. */
+  {"block_encryption_mode", KEYWORDS},
+  {"default_regex_flags", KEYWORDS},
+  {"default_week_format", INTEGER},
+  {"div_precision_increment", INTEGER},
+  {"old_mode", KEYWORDS},
+};
+
+typedef struct { char text[512]; } value;
+
+/* Returns a variable's value as text. It is empty for NULL, and for a variable that this server lacks. */
+static inline value value_of(MYSQL_THD thd, const char *name, value_kind kind, enum enum_var_type scope)
+{
+  static const MYSQL_CONST_LEX_STRING base;
+  void *found = variable(name);
+  value result = {""};
+  const char *text;
+  bool is_null;
+  if (!found) return result;
+  if (kind == INTEGER)
+  {
+    snprintf(result.text, sizeof result.text, "%lld", integer_value(found, &is_null, thd, scope, &base));
+    return result;
+  }
+  pthread_mutex_lock(&LOCK_global_system_variables);
+  text = value_address(found, thd, scope, &base);
+  if (kind == TEXT) text = *(const char *const *) text;
+  snprintf(result.text, sizeof result.text, "%s", text ? text : "");
+  pthread_mutex_unlock(&LOCK_global_system_variables);
+  return result;
+}
+
+static inline int differs_from_global(MYSQL_THD thd, const char *name, value_kind kind)
+{
+  return strcmp(value_of(thd, name, kind, SHOW_OPT_SESSION).text, value_of(thd, name, kind, SHOW_OPT_GLOBAL).text);
+}
+
+/*
+  Writes the status variables that the server adds only if a statement has used them. Galera replicates a statement before it
+  runs, so they would usually be missing. An applier would then use its last time zone, whole seconds, and no collations.
+*/
+static inline void write_status_variables(FILE *stream, MYSQL_THD thd)
+{
+  value zone = value_of(thd, "time_zone", KEYWORDS, SHOW_OPT_SESSION);
+  void *collations = variable("character_set_collations");
+  fprintf(stream, "%c%c%s", Q_TIME_ZONE, (int) strlen(zone.text), zone.text);
+  fputc(Q_MICROSECONDS, stream);
+  write_integer(stream, statement_time(thd).second_part, 3);
+  if (collations)
+  {
+    const collation_map *map = session_value(collations, thd, NULL);
+    fprintf(stream, "%c%c", Q_CHARACTER_SET_COLLATIONS, map->count);
+    for (unsigned int i = 0; i < map->count; i++)
+    {
+      write_integer(stream, *map->pairs[i].character_set, 2);
+      write_integer(stream, *map->pairs[i].collation, 2);
+    }
+  }
+}
+
+/* Writes a literal that no sql_mode can change. With EMPTY_STRING_IS_NULL, '' would be NULL. */
+static inline void write_literal(FILE *stream, const char *text, value_kind kind)
+{
+  if (!*text) fputs(kind == TEXT ? "NULL" : "0", stream);
+  else if (kind == INTEGER) fputs(text, stream);
+  else if (kind == KEYWORDS) fprintf(stream, "'%s'", text);
+  else
+    for (fputs("_utf8mb3 0x", stream); *text; text++) fprintf(stream, "%02x", (unsigned char) *text);
+}
+
+/* Writes an assignment for each setting that the session has changed. The first follows `opening`. Returns their number. */
+static inline int write_assignments(FILE *stream, MYSQL_THD thd, const char *opening)
+{
+  int count = 0;
+  for (size_t i = 0; i < sizeof replicated_settings / sizeof *replicated_settings; i++)
+  {
+    const char *name = replicated_settings[i].name;
+    value_kind kind = replicated_settings[i].kind;
+    if (!differs_from_global(thd, name, kind)) continue;
+    fprintf(stream, "%s%s=", count++ ? ", " : opening, name);
+    write_literal(stream, value_of(thd, name, kind, SHOW_OPT_SESSION).text, kind);
+  }
+  return count;
+}

@@ -1,0 +1,118 @@
+/*
+  Splits a query into words, quoted texts and symbols. If it is not certain how the server parses a part of the query, the
+  tokens end there.
+
+  This code reads untrusted input. It must stay inside the buffer, and take linear time. It needs no server headers, so that the
+  tests in tests/unit/images can compile and fuzz it.
+*/
+#pragma once
+#include <string.h>
+#include <strings.h>
+
+typedef struct { char *start, *end; } token;
+
+typedef struct
+{
+  char *end;             /* the end of the query */
+  long version;          /* the server's version, such as 110809 */
+  int backslash_escapes; /* a backslash in a string is known to be an escape character */
+  int ascii_trail_bytes; /* the second byte of a character may look like punctuation, as in Shift JIS */
+} query;
+
+static inline int is_digit(char c)
+{
+  return c >= '0' && c <= '9';
+}
+
+static inline int in_word(unsigned char c)
+{
+  return c > 127 || c == '_' || c == '$' || is_digit(c) || ((c | 32) >= 'a' && (c | 32) <= 'z');
+}
+
+/* A bracket quotes a name if sql_mode includes MSSQL, and is a syntax error otherwise. */
+static inline int is_quote(char c)
+{
+  return c == '\'' || c == '"' || c == '`' || c == '[';
+}
+
+static inline int starts(const char *p, const char *end, const char *text)
+{
+  return (size_t) (end - p) >= strlen(text) && !strncasecmp(p, text, strlen(text));
+}
+
+/* Returns the start of a comment's content if the server executes that content; otherwise NULL. */
+static inline char *executed_content(const query *q, char *comment)
+{
+  int mariadb_only = q->end - comment > 3 && comment[2] == 'M' && comment[3] == '!', digits = 0;
+  char *content;
+  long version = 0;
+  if (!mariadb_only && !starts(comment, q->end, "/*!")) return NULL;
+  content = comment + 3 + mariadb_only;
+  for (; digits < 6 && content + digits < q->end && is_digit(content[digits]); digits++) version = 10 * version + content[digits] - '0';
+  if (digits < 5) return content;
+  /* MariaDB skips comments for its own later versions, and for MySQL 5.7 and later. */
+  return version <= q->version && (version < 50700 || version > 99999 || mariadb_only) ? content + digits : NULL;
+}
+
+/* Returns the end of the quoted text that begins at `start`, or NULL if that end is not certain. */
+static inline char *end_of_quoted(const query *q, char *start)
+{
+  char quote = *start == '[' ? ']' : *start;
+  for (char *p = start + 1; (p = memchr(p, quote, q->end - p)); p++)
+  {
+    char *backslashes = p;
+    while (backslashes[-1] == '\\') backslashes--;
+    /* In some character sets, the first backslash would be the second byte of a character. */
+    if (backslashes < p && (unsigned char) backslashes[-1] > 127) return NULL;
+    if ((p - backslashes) % 2)
+    {
+      /* Other quotes may enclose a name, in which a backslash is an ordinary character. */
+      if (quote != '\'' || !q->backslash_escapes) return NULL;
+    }
+    else if (p + 1 < q->end && p[1] == quote) p++; /* a doubled quote stands for itself */
+    else return p + 1;
+  }
+  return NULL;
+}
+
+/* Returns the next word, quoted text or symbol. The token is empty at the end of the query. */
+static inline token next(const query *q, char *p)
+{
+  char *start, *end = q->end;
+  token none = {end, end};
+  for (;;)
+  {
+    if (p == end) return none;
+    if ((unsigned char) *p <= ' ') p++;
+    else if (*p == '*' && starts(p, end, "*/") && !starts(p, end, "*/*")) p += 2;
+    else if (*p == '/' && starts(p, end, "/*"))
+    {
+      int nests = starts(p, end, "/*!") || starts(p, end, "/*M!");
+      if ((start = executed_content(q, p))) { p = start; continue; }
+      for (p += 2; p < end && !(*p == '*' && starts(p, end, "*/")); p++)
+        if (nests && starts(p, end, "/*")) return none;
+      if (p < end) p += 2;
+    }
+    else if (*p == '#' || (*p == '-' && starts(p, end, "--") && (p + 2 == end || (unsigned char) p[2] <= ' ')))
+      while (p < end && *p != '\n') p++;
+    else break;
+  }
+  start = p++;
+  if (is_quote(*start))
+  {
+    if (!(p = end_of_quoted(q, start))) return none;
+  }
+  else if (in_word(*start))
+    while (p < end && in_word(*p)) p++;
+  return (token) {start, p};
+}
+
+static inline int is(token t, const char *word)
+{
+  return (size_t) (t.end - t.start) == strlen(word) && starts(t.start, t.end, word);
+}
+
+static inline token unquoted(token t)
+{
+  return t.end - t.start > 1 && is_quote(*t.start) ? (token) {t.start + 1, t.end - 1} : t;
+}
