@@ -6,6 +6,7 @@ These threads share the work:
 - The HTTP thread answers health checks from that status (:class:`Publisher`).
 - A third thread runs the writer's blocking tasks (:class:`WriterTasks`).
 - Two more threads check the member's progress and its disk (:class:`Watchdog`).
+- One thread compares the members' definitions (:class:`SchemaMonitor`).
 - The last thread polls the other members for their outages and positions (:class:`PeerOutages`).
 
 ``Publisher``, ``WriterTasks`` and ``Watchdog`` hold all the state that the threads share. Everything else belongs to
@@ -324,7 +325,7 @@ def main() -> None:
     listener = socket.create_server(("", PORT), backlog=64)
     commit_index.start(ClockCheck(lambda: agent.writer_tasks.peers).is_trusted)
     threading.excepthook = _exit_on_thread_error
-    for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk):
+    for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk, agent.publisher.schema_monitor):
         threading.Thread(target=task.run, daemon=True).start()
     outages = agent.publisher.peer_outages
     threading.Thread(target=outages.run, args=(lambda: agent.writer_tasks.peers,), daemon=True).start()

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
 
 from swarmbook.agent import peers
 from swarmbook.agent.stalls import Progress
@@ -17,18 +18,23 @@ _METRIC = "swarmbook_member_peer_down_seconds"
 
 
 class PeerOutages:
-    """Tracks the members that this agent has seen serving. Any thread may use ``metrics`` and ``progress``."""
+    """Tracks the members that this agent has seen serving.
+
+    Any thread may use ``metrics``, ``progress`` and ``schemas``.
+    """
 
     def __init__(self) -> None:
         self._down_since: dict[str, float] = {}
         self._down_s: Mapping[str, float] = {}
         self.progress: Sequence[Progress] = ()
+        self.schemas: Mapping[str, Mapping[str, Any]] = {}
 
     def run(self, addresses: Callable[[], Iterable[str]]) -> None:
         """Query the other members for as long as the process lives."""
         while True:
             answers = peers.fetch(filter(None, addresses()))
             self.progress = peers.read_progress(answers.values())
+            self.schemas = peers.read_schemas(answers)
             reports = (peers.read_report(address, answer) for address, answer in answers.items())
             self.update(filter(None, reports), time.monotonic())
             time.sleep(_INTERVAL_S)

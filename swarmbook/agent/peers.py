@@ -103,6 +103,12 @@ def read_progress(answers: Iterable[bytes]) -> list[Progress]:
     return members
 
 
+def read_schemas(answers: Mapping[str, bytes]) -> dict[str, dict[str, Any]]:
+    """Return the summary of the definitions in each response to ``GET /`` that has one, by address."""
+    summaries = {address: read_body(answer).get("schema") for address, answer in answers.items()}
+    return {address: summary for address, summary in summaries.items() if isinstance(summary, dict)}
+
+
 def _validated_name(text: str) -> str:
     return _require_match(r"[A-Za-z0-9._-]+", text)
 

@@ -6,6 +6,7 @@
     GET /         200 the full status as JSON
     GET /wake     200 poll the server at the full rate for a while, because a handover is about to happen
     GET /test-disk  200 write to the data disk now, because another member is about to leave
+    GET /schema   200 the digest of each bucket of definitions; /schema/BUCKET lists one bucket
     GET /metrics  200 the status and the certificate expiry times, for Prometheus
 
 Responses come from a poll that is at most a second old. If the agent was paused or its server hangs, the role checks
@@ -25,8 +26,9 @@ from swarmbook.agent.http_server import Pollers, Server
 from swarmbook.agent.peer_outages import PeerOutages
 from swarmbook.agent.peers import own_report
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, STABLE_AFTER_S
+from swarmbook.agent.schema_monitor import SchemaMonitor
 from swarmbook.agent.stalls import Progress
-from swarmbook.agent.status import Status, metrics, stall_metric
+from swarmbook.agent.status import Status, divergence_metrics, metrics, stall_metric
 
 
 class Publisher:
@@ -57,6 +59,7 @@ class Publisher:
         self.last_change = time.monotonic()
         self.pollers = Pollers()
         self.peer_outages = PeerOutages()
+        self.schema_monitor = SchemaMonitor(progress, lambda: self.peer_outages.schemas)
         self.http = Server(self.answer, self.pollers, self.may_delay)
 
     @property
@@ -126,11 +129,14 @@ class Publisher:
                 "progress": vars(self._progress()),
                 "lagging": self._progress().lags,
                 "position": status.position,
+                "schema": self.schema_monitor.summary() | vars(self.schema_monitor.findings),
                 "clock": time.time(),
                 # Keep this key: without it, members of release 0.1.0 ignore the response's "forks".
                 "view": None,
             }
             return 200, json.dumps(body)
+        if path.startswith("/schema"):
+            return 200, json.dumps(self.schema_monitor.answer(path.removeprefix("/schema").lstrip("/")))
         if path == "/wake":
             self.wake()
             return 200, status.state
@@ -147,6 +153,8 @@ class Publisher:
             )
             # A member outside the primary component does not know the other members' current addresses.
             outages = self.peer_outages.metrics() if fresh and status.primary else []
-            return 200, "\n".join([stall_metric(self._progress()), *outages, gauges])
+            findings = self.schema_monitor.findings
+            divergence = divergence_metrics(findings.differing, findings.uncompared)
+            return 200, "\n".join([stall_metric(self._progress()), *outages, *divergence, gauges])
         code = {"/writer": writer, "/reader": reads if cluster else reader}.get(path, 400)
         return code, status.state

@@ -15,6 +15,14 @@ LOCKS_QUERY = (
 _TABLE_LOCKS = frozenset({"MDL_SHARED_READ_ONLY", "MDL_SHARED_NO_WRITE", "MDL_SHARED_NO_READ_WRITE"})
 _SCHEMA_LOCKS = frozenset({"MDL_BACKUP_ALTER_COPY", "MDL_SHARED_UPGRADABLE", "MDL_EXCLUSIVE"})
 _WRITE_LOCKS = frozenset({"MDL_SHARED_WRITE", "MDL_SHARED_NO_READ_WRITE", "MDL_BACKUP_COMMIT"})
+_ROW_CHANGE_LOCKS = frozenset({"MDL_SHARED_READ", "MDL_SHARED_WRITE"})
+#: A schema change holds this lock on its database while it waits for a table.
+_DATABASE_LOCK = "MDL_INTENTION_EXCLUSIVE"
+_SCHEMA_CHANGE_WAITS = ("Waiting to execute in isolation", "Waiting for table metadata lock")
+#: The state of an applier that waits for earlier transactions to commit.
+_COMMIT_ORDER_STATE = "Waiting for certification"
+#: The states of a client that does the same: with a transaction, under LOCK TABLES, and with a schema change.
+_QUEUE_STATES = (_COMMIT_ORDER_STATE, "Freeing items", "Waiting to execute in isolation")
 _COMMITTING = re.compile(r"commit|query end|binlog|certification|flow control|isolation| DDL|free space", re.I)
 #: A statement that waits for its first lock has no state that shows whether it reads or writes.
 _READ = re.compile(r"([\s(]|/\*[^!][^*]*\*/)*(SELECT|SHOW|WITH|LOCK|FLUSH|BACKUP)\b", re.I)
@@ -37,6 +45,7 @@ class Session:
     statement: str = ""
     locks: frozenset[str] = frozenset()
     is_remote: bool = False
+    is_killed: bool = False
 
     def __str__(self) -> str:
         return f"session {self.id} of {self.user}"
@@ -79,6 +88,26 @@ class Session:
         return self.is_client and (locks_tables or self.holds_global_lock)
 
     @property
+    def runs_schema_change(self) -> bool:
+        """Like ``changes_schema``, but false while a client's change waits for its turn or for another lock."""
+        return self.changes_schema and self.state not in _SCHEMA_CHANGE_WAITS
+
+    @property
+    def holds_locks_in_queue(self) -> bool:
+        """Whether this session holds table locks while it waits for earlier changes, and cannot be aborted."""
+        if self.is_applier:
+            return self.state == _COMMIT_ORDER_STATE and bool(self.locks & _ROW_CHANGE_LOCKS)
+        return self.is_killed and self.state in _QUEUE_STATES and bool(self.locks & (_ROW_CHANGE_LOCKS | _TABLE_LOCKS))
+
+    @property
+    def keeps_locks(self) -> bool:
+        """Whether an applier may have to wait for this session: for an explicit lock, a schema change or a rollback."""
+        rolls_back = bool(self.locks) and (self.is_killed or "rollback" in self.state.lower())
+        # BACKUP LOCK takes this mode, and keeps it when the session's statement is aborted.
+        holds_backup_lock = "MDL_SHARED_HIGH_PRIO" in self.locks
+        return self.blocks_appliers or self.runs_schema_change or rolls_back or holds_backup_lock
+
+    @property
     def may_be_writing(self) -> bool:
         """Whether this client has been running a statement for a second or more that may be a write."""
         return self.is_client and self.seconds > 0 and bool(self.statement) and not _READ.match(self.statement)
@@ -113,6 +142,7 @@ def parse_sessions(rows: Sequence[list[str]]) -> list[Session]:
             statement="" if statement == "NULL" else statement.replace("\\n", " "),
             locks=frozenset(locks[id]),
             is_remote=":" in host and command != "Binlog Dump",
+            is_killed=command == "Killed",
         )
         sessions.append(session)
     return sessions
@@ -131,6 +161,27 @@ def global_lock_waiters(sessions: Sequence[Session]) -> list[Session]:
         if queued and not session.is_applier:
             waiters.append(session)
     return waiters
+
+
+def is_deadlocked(sessions: Sequence[Session]) -> bool:
+    """Tell whether a replicated change waits for a metadata lock that only a later change can hold.
+
+    The later change cannot commit, and release its locks, until the earlier one has finished. A waiting change aborts
+    every other holder of the lock, except those that ``keeps_locks`` describes.
+    """
+    later = [session for session in sessions if session.holds_locks_in_queue]
+    others = [session for session in sessions if session not in later]
+    waits_for_lock = any(session.waits_for_lock or session.state in _SCHEMA_CHANGE_WAITS for session in others)
+    return bool(later) and waits_for_lock and not any(session.keeps_locks for session in others)
+
+
+def schema_change_blockers(sessions: Sequence[Session]) -> list[Session]:
+    """Return the sessions with LOCK TABLES, if a client's schema change is waiting and none is running."""
+    clients = [session for session in sessions if not session.is_applier]
+    waiting = any(session.state in _SCHEMA_CHANGE_WAITS and _DATABASE_LOCK in session.locks for session in clients)
+    if not waiting or any(session.runs_schema_change for session in sessions):
+        return []
+    return [session for session in sessions if session.blocks_appliers and not session.holds_global_lock]
 
 
 def blocking_session(sessions: Iterable[Session]) -> str:

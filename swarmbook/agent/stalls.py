@@ -18,8 +18,9 @@ FULL_DISK = "its data disk is full or read-only"
 HUNG_DISK = "its data disk does not respond"
 HUNG_SERVER = "its server does not respond"
 HUNG_COMMIT = "its server does not finish a commit that the other members have applied"
+DEADLOCK = "its appliers are deadlocked"
 #: Seconds for which a fault must last before the member leaves. Eviction and election take up to 6 s more.
-LEAVE_AFTER_S = {FULL_DISK: 4.0, HUNG_DISK: 5.0, HUNG_SERVER: 6.0, HUNG_COMMIT: 7.0}
+LEAVE_AFTER_S = {FULL_DISK: 4.0, HUNG_DISK: 5.0, HUNG_SERVER: 6.0, HUNG_COMMIT: 7.0, DEADLOCK: 5.0}
 #: The greatest age of a finished test write that shows a working disk. All times here are in seconds.
 MAX_DISK_PROOF_AGE_S = 1.0
 #: Time without progress after which a member reports that it holds up commits.
@@ -123,6 +124,11 @@ def is_behind_majority(me: Progress, peers: Sequence[Progress]) -> bool:
     return _is_majority(me, [peer for peer in _current_peers(me, peers) if peer.position > me.position])
 
 
+def is_behind_another_member(me: Progress, peers: Sequence[Progress]) -> bool:
+    """Tell whether any current member has committed more than this member."""
+    return any(peer.position > me.position for peer in _current_peers(me, peers))
+
+
 def must_leave(me: Progress, peers: Sequence[Progress]) -> bool:
     """Tell whether a member must kill its server.
 
@@ -142,6 +148,15 @@ def must_leave(me: Progress, peers: Sequence[Progress]) -> bool:
     others = (peer for peer in peers if peer.fault and peer.stalled_s and peer.size and peer.history == me.history)
     is_next = all(me.name < peer.name for peer in others)
     return (holds_up or evicted) and is_next and _is_majority(me, able)
+
+
+def must_stop_deadlocked_server(me: Progress, peers: Sequence[Progress]) -> bool:
+    """Tell whether a member with deadlocked appliers must shut its server down.
+
+    A shutdown leaves the group in order, so the others keep their quorum however many members leave. The shutdown
+    discards the commits that this member has received but not applied, so a current member must be ahead of it.
+    """
+    return me.fault == DEADLOCK and bool(me.size) and is_behind_another_member(me, peers)
 
 
 class Remedy(Enum):

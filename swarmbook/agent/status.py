@@ -84,10 +84,24 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
     return "\n".join(lines)
 
 
+def _label(text: str) -> str:
+    return re.sub(r"[^\w ,.-]", "?", text)
+
+
+def divergence_metrics(differing: Sequence[str], uncompared: Sequence[str]) -> list[str]:
+    """Return a sample for each object whose definition differs, and for each table whose rows may differ."""
+    lines = []
+    for metric, objects in (("definition_differs", differing), ("rows_uncompared", uncompared)):
+        name = f"swarmbook_member_{metric}"
+        lines.append(f"# TYPE {name} gauge")
+        lines += [f'{name}{{object="{label}"}} 1' for label in sorted(set(map(_label, objects)))]
+    return lines
+
+
 def stall_metric(progress: Progress) -> str:
     """Return the time for which the member has held up commits, labelled with the cause, and whether it lags."""
     name = "swarmbook_member_stalled_seconds"
-    cause = re.sub(r"[^\w ,.-]", "?", progress.cause)
+    cause = _label(progress.cause)
     lines = [
         f"# TYPE {name} gauge",
         f'{name}{{cause="{cause}"}} {progress.stalled_s:.0f}',

@@ -18,8 +18,16 @@ from swarmbook.agent.client import Client, ServerError, ServerNotListening
 from swarmbook.agent.eviction import signal_server
 from swarmbook.agent.flow_control import FlowControl
 from swarmbook.agent.log import log
-from swarmbook.agent.paths import NO_REMEDIES_MARKER
-from swarmbook.agent.sessions import LOCKS_QUERY, Session, blocking_session, global_lock_waiters, parse_sessions
+from swarmbook.agent.paths import NO_REMEDIES_MARKER, SAVED_VIEW
+from swarmbook.agent.sessions import (
+    LOCKS_QUERY,
+    Session,
+    blocking_session,
+    global_lock_waiters,
+    is_deadlocked,
+    parse_sessions,
+    schema_change_blockers,
+)
 from swarmbook.agent.stalls import Progress, Remedy
 from swarmbook.agent.status import Status
 
@@ -54,6 +62,7 @@ class Watchdog:
         self._positions: deque[int] = deque(maxlen=stalls.POSITION_HISTORY_S)
         self._finished_writes = 0
         self._needed_since: float | None = None
+        self._is_shutting_down = False
         self._flow_control = FlowControl(self._server)
         self._progress = Progress(name, suspended=self._flow_control.suspended)
         self.disk = vitals.DiskCheck()
@@ -77,7 +86,13 @@ class Watchdog:
     def _check(self) -> None:
         sessions = self._observe()
         me = self._progress
+        if self._is_shutting_down:
+            self._finish_shutdown()
+            return
         if not self._status or NO_REMEDIES_MARKER.exists():
+            return
+        if me.fault == stalls.DEADLOCK:
+            self._end_deadlock()
             return
         if me.fault and self._must_leave():
             # Kill the server before logging, because the log may be on the disk that has failed.
@@ -90,11 +105,26 @@ class Watchdog:
         if not sessions:
             return
         self._limit_backlog(sessions)
+        if self._durations.get("blocked change", 0.0) >= stalls.MAX_BLOCKED_S:
+            self._unblock_schema_change(sessions)
         if me.lag_s >= stalls.MAX_SERVED_LAG_S and self._published().term:
             stale = [session for session in sessions if session.is_remote and not session.blocks_appliers]
             self._end(stale, f"this member is {me.lag_s} s behind")
         if me.stalled_s >= stalls.MAX_LOCK_REQUEST_S:
             self._cancel_lock_request(sessions)
+
+    def _end_deadlock(self) -> None:
+        if stalls.must_stop_deadlocked_server(self._progress, self._peers()):
+            signal_server(signal.SIGTERM)
+            self._is_shutting_down = True
+            log(f"this member leaves the cluster, because {stalls.DEADLOCK}")
+
+    def _finish_shutdown(self) -> None:
+        """Kill the server once it has left the group, because its shutdown would wait for the appliers for ever."""
+        # Galera removes the saved view after it has left. Killing the server earlier could cost the others their quorum.
+        if not SAVED_VIEW.exists():
+            signal_server(signal.SIGKILL)
+            self._is_shutting_down = False
 
     def _must_leave(self) -> bool:
         peers.fetch(self._addresses(), path="/test-disk", timeout_s=peers.BRIEF_TIMEOUT_S)
@@ -124,6 +154,11 @@ class Watchdog:
                 holders = [session for session in holders if not session.holds_backup_stage]
             self._end(holders, "its lock keeps this member from catching up")
             flow_control.restore()
+
+    def _unblock_schema_change(self, sessions: Sequence[Session]) -> None:
+        # Only a change that has been replicated holds up all commits. Another member has then applied it.
+        if stalls.is_behind_another_member(self._progress, self._peers()):
+            self._end(schema_change_blockers(sessions), "its lock blocks a schema change, which holds up all commits")
 
     def _time_needed(self, others: Sequence[Progress]) -> float:
         now = time.monotonic()
@@ -165,9 +200,8 @@ class Watchdog:
         durations = self._update_durations(self._conditions(sessions, answered=answered, idle=idle))
         fault = stalls.first_overdue_fault(durations)
         stalled_s = durations.get("stall", 0.0)
-        cause = (
-            fault or blocking_session(sessions) or "it is busy with a large transaction, or waits for another member"
-        )
+        cause = fault or (stalls.DEADLOCK if stalls.DEADLOCK in durations else blocking_session(sessions))
+        cause = cause or "it is busy with a large transaction, or waits for another member"
         in_view = status["evs_state"] == "OPERATIONAL" or stalls.HUNG_SERVER in durations
         suspended = self._flow_control.suspended
         me = Progress(
@@ -226,9 +260,11 @@ class Watchdog:
             "backlog": idle and (not answered or blocks_clients or status["local_recv_queue"] != "0"),
             "queue": idle and status["local_recv_queue"] != "0" and not changes_schema,
             "stall": idle and (blocks_clients or fails_writes or status["flow_control_requested"] == "true"),
+            "blocked change": idle and bool(schema_change_blockers(sessions)),
             stalls.FULL_DISK: self.disk.full,
             stalls.HUNG_DISK: idle and self.disk.writing and not changes_schema,
             stalls.HUNG_SERVER: not answered and not vitals.server_is_busy(),
+            stalls.DEADLOCK: idle and is_deadlocked(sessions),
             stalls.HUNG_COMMIT: waiting and not explained and self._is_lagging_writer(),
         }
 

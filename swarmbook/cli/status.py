@@ -34,7 +34,7 @@ def status(params: Params, as_json: bool) -> None:
 
     Exits with code 1 if a node is unhealthy or there is no writer, and 3 if a node is unreachable.
     """
-    from swarmbook.diagnosis.status import connection_instructions, describe_outage, status_table
+    from swarmbook.diagnosis.status import connection_instructions, describe_divergence, describe_outage, status_table
     from swarmbook.diagnosis.status import status as query_status
     from swarmbook.phases import certificates
 
@@ -46,7 +46,7 @@ def status(params: Params, as_json: bool) -> None:
         json.dumps(table.to_json(), indent=2)
         if as_json
         else f"{table.to_text(terminal_width())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
-        + (describe_outage(rows) or f"How to connect:\n{connection_instructions(book)}")
+        + (describe_outage(rows) or describe_divergence(rows) or f"How to connect:\n{connection_instructions(book)}")
     )
     book.close()
     if not all(row.reachable for row in rows):

@@ -11,7 +11,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import endpoint_addresses
-from swarmbook.components.galera.agents import agent_status_probe
+from swarmbook.components.galera.agents import AgentStatus, agent_status_probe
 from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.diagnosis.endpoint import endpoint_lines, is_endpoint_deployed, role_of
 from swarmbook.model.checks import Table
@@ -42,6 +42,7 @@ class NodeStatus:
         full: Whether its member refuses clients because it has reached ``max_connections``.
         stall: The session or fault on its member that blocks commits; usually empty.
         impairment: The fault or the lag that makes its member unhealthy; usually empty.
+        divergence: The objects in which its member differs, or may differ, from the others; usually empty.
     """
 
     node: str
@@ -58,6 +59,7 @@ class NodeStatus:
     full: bool = False
     stall: str = ""
     impairment: str = ""
+    divergence: str = ""
 
     @property
     def reachable(self) -> bool:
@@ -71,7 +73,7 @@ class NodeStatus:
 
     @property
     def healthy(self) -> bool:
-        impaired = self.full or self.stall or self.impairment
+        impaired = self.full or self.stall or self.impairment or self.divergence
         return self.reachable and self.serves and not impaired and self.consul is ContainerState.RUNNING
 
     @property
@@ -79,9 +81,8 @@ class NodeStatus:
         """A description of the state of the node's member."""
         full = "max_connections reached" if self.full else ""
         stall = f"holds up commits ({self.stall})" if self.stall else ""
-        return ", ".join(
-            filter(None, [_describe(self.galera, self.component, ", "), full, stall, self.impairment, self.writer_role])
-        )
+        state = _describe(self.galera, self.component, ", ")
+        return ", ".join(filter(None, [state, full, stall, self.impairment, self.divergence, self.writer_role]))
 
     def cells(self) -> list[str]:
         """Return the row's table cells. For an unresponsive node, only the reason is shown."""
@@ -147,6 +148,11 @@ def _with_member(row: NodeStatus, member: Member) -> NodeStatus:
     )
 
 
+def _describe_divergence(agent: AgentStatus) -> str:
+    findings = {"definitions differ": agent.differing, "rows may differ": agent.uncompared}
+    return ", ".join(f"{finding} ({', '.join(names)})" for finding, names in findings.items() if names)
+
+
 def status(book: Book) -> list[NodeStatus]:
     """Query the status of every node in the inventory."""
     members = book.params.members()
@@ -170,6 +176,7 @@ def status(book: Book) -> list[NodeStatus]:
                 full=agent_status.full,
                 stall=agent_status.stall,
                 impairment=agent_status.impairment,
+                divergence=_describe_divergence(agent_status),
             )
         except SwarmbookError as error:
             return NodeStatus(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
@@ -203,6 +210,21 @@ def describe_outage(rows: list[NodeStatus]) -> str:
             *waiting,
             "Start the machine and the service of each missing member. To list the services: swarmbook ssh NODE docker service ls",
             "To compare the members, or to continue without one: swarmbook recover PARAMS",
+        ]
+    )
+
+
+def describe_divergence(rows: list[NodeStatus]) -> str:
+    """List the members that differ or may differ, and the next command. Empty if there are none."""
+    findings = [f"  {row.node}: {row.divergence}" for row in rows if row.divergence]
+    if not findings:
+        return ""
+    return "\n".join(
+        [
+            "The members may hold different data.",
+            *findings,
+            "To compare them: swarmbook verify PARAMS --deep",
+            f"For help: swarmbook explain {Code.MEMBERS_DIFFER}",
         ]
     )
 

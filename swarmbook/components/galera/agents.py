@@ -55,6 +55,8 @@ class AgentStatus:
         blocked_by: The session that blocked this member's last handover, if any.
         stall: The session or fault on this member that blocks commits, if any.
         impairment: The fault or the lag that makes the member unhealthy, even if it is Synced.
+        differing: Some objects whose definitions differ from those of the majority.
+        uncompared: Some tables that a schema change may have given different rows on the members.
     """
 
     container: str
@@ -71,6 +73,8 @@ class AgentStatus:
     blocked_by: str = ""
     stall: str = ""
     impairment: str = ""
+    differing: tuple[str, ...] = ()
+    uncompared: tuple[str, ...] = ()
 
     @property
     def role(self) -> str:
@@ -106,6 +110,7 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
     asked = data.get("asked")
     standby = data.get("standby")
     progress = dict(data.get("progress", {}))
+    schema = dict(data.get("schema", {}))
     if asked is not None:
         asked = name(str(asked)) if asked else ""
     return AgentStatus(
@@ -123,6 +128,8 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         blocked_by=line(str(data.get("blocked_by", ""))),
         stall=line(str(progress.get("cause", ""))),
         impairment=_impairment(progress, lagging=data.get("lagging") is True),
+        differing=tuple(line(str(name)) for name in schema.get("differing", ())),
+        uncompared=tuple(line(str(name)) for name in schema.get("uncompared", ())),
     )
 
 

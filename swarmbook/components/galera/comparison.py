@@ -15,6 +15,7 @@ from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.digests import TIMED_OUT, MemberDigests, read_contents, read_schemas
+from swarmbook.components.galera.uncompared import find_markers, remove_markers
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import line
 
@@ -127,6 +128,13 @@ def compare_schemas(book: Book) -> list[Check]:
 
 
 def compare_contents(book: Book, tables: Collection[str] = ()) -> list[Check]:
-    """Check that some InnoDB tables, named as ``database.table``, have the same rows on all members. Default: all."""
+    """Check that some InnoDB tables, named as ``database.table``, have the same rows on all members. Default: all.
+
+    If the rows are equal, the members stop reporting these tables as uncompared.
+    """
     selected = {f"table {table}" for table in tables}
-    return _compare(book, "table contents", lambda suspects: read_contents(book, suspects or selected))
+    markers = find_markers(book, tables)
+    checks = _compare(book, "table contents", lambda suspects: read_contents(book, suspects or selected))
+    if all(check.ok for check in checks):
+        remove_markers(book, markers)
+    return checks

@@ -103,6 +103,21 @@ groups:
           what: "A schema change failed only on {{ $labels.member }}, and evicted it."
           next: "swarmbook explain member-evicted"
 
+      # The agents report only confirmed differences, so these two rules need no `for` clause.
+      - alert: GaleraDefinitionsDiffer
+        expr: swarmbook_member_definition_differs > 0
+        labels: {severity: page}
+        annotations:
+          what: "The definition of {{ $labels.object }} on {{ $labels.node }} differs from the other members'."
+          next: "swarmbook explain members-differ"
+
+      - alert: GaleraRowsUncompared
+        expr: swarmbook_member_rows_uncompared > 0
+        labels: {severity: page}
+        annotations:
+          what: "A schema change may have given the members different rows in {{ $labels.object }}."
+          next: "swarmbook verify PARAMS --deep"
+
       # Such a directory may hold the only copy of acknowledged commits.
       - alert: GaleraDivergedData
         expr: swarmbook_member_diverged_datadirs > 0

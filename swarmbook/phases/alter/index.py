@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+from swarmbook.agent.drift import INDEX_BUILD_LOCK
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
@@ -22,8 +23,6 @@ from swarmbook.components.sql.statements import quote
 from swarmbook.components.sql.target import Target
 
 ONLINE_OPTIONS = "ALGORITHM=NOCOPY, LOCK=NONE"
-#: A GET_LOCK() lock that a build holds. The server may continue a build after its run was killed.
-_BUILD_LOCK = "swarmbook.index"
 #: The name of a table that does not exist.
 _PAUSE_TABLE = "swarmbook.pause_for_index"
 #: A lock wait timeout, a deadlock, and an interruption by a replicated transaction.
@@ -64,7 +63,7 @@ class IndexBuild:
         target.require_capacity(0)
         for node in target.agents:
             with target.connect(node) as member:
-                if member.value("SELECT IS_USED_LOCK(%s)", _BUILD_LOCK) or self.is_built(member):
+                if member.value("SELECT IS_USED_LOCK(%s)", INDEX_BUILD_LOCK) or self.is_built(member):
                     return True
         return False
 
@@ -156,7 +155,7 @@ def build_indexes(target: Target, build: IndexBuild) -> None:
         for node, member in members.items():
             # The first query waits for earlier statements, which may have created the table.
             member.rows("SELECT 1 FROM swarmbook.journal LIMIT 1")
-            member.rows("DO GET_LOCK(%s, %s)", _BUILD_LOCK, target.book.params.backup_timeout)
+            member.rows("DO GET_LOCK(%s, %s)", INDEX_BUILD_LOCK, target.book.params.backup_timeout)
             if build.is_built(member):
                 continue
             member.rows("SET wsrep_on = OFF, sql_log_bin = OFF, lock_wait_timeout = 1")

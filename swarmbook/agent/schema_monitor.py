@@ -1,0 +1,179 @@
+"""Report this member's definitions that differ from the other members', and its tables whose rows may differ.
+
+Nothing is repaired. While no definition changes, a round sends no query and no request.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import time
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from swarmbook.agent import datadir, peers
+from swarmbook.agent.catalog import BUCKETS, Catalog, Snapshot
+from swarmbook.agent.client import Client, ServerError
+from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, differing_objects
+from swarmbook.agent.log import log
+from swarmbook.agent.paths import DATA, UNCOMPARED
+from swarmbook.agent.stalls import Progress
+
+#: Seconds after a build in which the last member may not have read its new index yet.
+_INDEX_BUILD_MARGIN_S = 10.0
+_IDLE_INTERVAL_S = 2.0
+_BUSY_INTERVAL_S = 1.0
+#: Seconds without a change after which the monitor closes its connection.
+_DISCONNECT_AFTER_S = 30.0
+_BUCKETS_PER_ROUND = 32
+#: The number of names that the status and the metrics list.
+_MAX_LISTED = 10
+
+
+@dataclass(frozen=True)
+class Findings:
+    """The objects whose definitions differ, and the tables whose rows must be compared."""
+
+    differing: tuple[str, ...] = ()
+    uncompared: tuple[str, ...] = ()
+
+
+def _read_bucket(body: Mapping[str, Any]) -> Bucket | None:
+    with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, OverflowError):
+        return Bucket(
+            objects={name: Digest(*map(str, digest)) for name, digest in body["objects"].items()},
+            since=None if body["since"] is None else int(body["since"]),
+            until=int(body["until"]),
+            builds_index=body["builds_index"] is True,
+        )
+    return None
+
+
+def _uncompared_tables() -> list[str]:
+    return sorted({name for file in UNCOMPARED.glob("*") for name in datadir.read(file).splitlines()})
+
+
+class SchemaMonitor:
+    """Compares the members' definitions. Any thread may use ``findings``, ``summary`` and ``answer``.
+
+    Args:
+        progress: Returns this member's progress.
+        peer_summaries: Returns the :meth:`summary` of each member, by address. They may be a few seconds old.
+    """
+
+    def __init__(
+        self, progress: Callable[[], Progress], peer_summaries: Callable[[], Mapping[str, Mapping[str, Any]]]
+    ) -> None:
+        self._progress = progress
+        self._peer_summaries = peer_summaries
+        self._server = Client()
+        self._catalog = Catalog(self._server, DATA)
+        self._history = ""
+        self._version = ""
+        self._last_change = -math.inf
+        self._last_index_build = -math.inf
+        self._differing: dict[str, frozenset[str]] = {}
+        self._bucket_order = deque(BUCKETS)
+        self.findings = Findings()
+
+    def run(self) -> None:
+        """Compare the members for as long as the process lives."""
+        while True:
+            started = time.monotonic()
+            # The server may stop, and a state transfer may replace the datadir, at any time.
+            with contextlib.suppress(ServerError, OSError):
+                self._check()
+            if started - self._last_change > _DISCONNECT_AFTER_S:
+                self._server.disconnect()
+            time.sleep(_BUSY_INTERVAL_S if self._last_change >= started else _IDLE_INTERVAL_S)
+
+    def summary(self) -> dict[str, str]:
+        """Return a digest of all definitions. Only members with the same ``scope`` can be compared."""
+        # Another version of the server may print the same definition differently.
+        return {"scope": f"{self._history} {self._version}", "digest": self._catalog.snapshot.digest}
+
+    def answer(self, number: str) -> dict[str, Any]:
+        """Return one bucket for another member, or the digests of all buckets if ``number`` is empty."""
+        snapshot = self._catalog.snapshot
+        if not number:
+            return self.summary() | {"digests": snapshot.digests}
+        return vars(snapshot.bucket(number, builds_index=self._builds_index))
+
+    @property
+    def _builds_index(self) -> bool:
+        return time.monotonic() - self._last_index_build < _INDEX_BUILD_MARGIN_S
+
+    def _check(self) -> None:
+        me = self._progress()
+        if not me.size:
+            return
+        # A member that is alone has nothing to be compared with.
+        if me.size == 1:
+            self.findings = Findings()
+            return
+        histories = [f"the history of {table}" for table in sorted(self._catalog.cascading_histories)]
+        self.findings = replace(self.findings, uncompared=(*_uncompared_tables(), *histories)[:_MAX_LISTED])
+        if me.history != self._history:
+            self._version = "".join(row[0] for row in self._server.query("SELECT VERSION();")).partition("-")[0]
+            self._catalog = Catalog(self._server, DATA)
+            self._history = me.history
+        if self._catalog.update(me.position) or self._builds_index:
+            self._last_change = time.monotonic()
+            if ["0"] in self._server.query(f"SELECT IS_FREE_LOCK('{INDEX_BUILD_LOCK}');"):
+                self._last_index_build = time.monotonic()
+        self._compare(self._catalog.snapshot)
+        differing = tuple(sorted(name for names in self._differing.values() for name in names)[:_MAX_LISTED])
+        if differing != self.findings.differing:
+            log(f"definitions that differ from the other members': {', '.join(differing) or 'none'}")
+            self.findings = replace(self.findings, differing=differing)
+
+    def _compare(self, snapshot: Snapshot) -> None:
+        scope = self.summary()["scope"]
+        summaries = self._peer_summaries()
+        digests = {address: peer.get("digest") for address, peer in summaries.items() if peer.get("scope") == scope}
+        addresses = [address for address, digest in digests.items() if digest]
+        if not addresses:
+            return
+        if all(digests[address] == snapshot.digest for address in addresses):
+            self._differing.clear()
+            return
+        bodies = {
+            address: peers.read_body(answer) for address, answer in peers.fetch(addresses, path="/schema").items()
+        }
+        peer_digests = {
+            address: body["digests"]
+            for address, body in bodies.items()
+            if body.get("scope") == scope and isinstance(body.get("digests"), dict)
+        }
+        if peer_digests:
+            self._compare_buckets(snapshot, peer_digests)
+
+    def _compare_buckets(self, snapshot: Snapshot, peer_digests: Mapping[str, Mapping[str, str]]) -> None:
+        """Compare the buckets in turn, so that each gets its turn if many differ."""
+        fetched = 0
+        for _ in BUCKETS:
+            number = self._bucket_order[0]
+            self._bucket_order.rotate(-1)
+            own_digest = snapshot.digests.get(number)
+            different = [address for address, digests in peer_digests.items() if digests.get(number) != own_digest]
+            if not different:
+                self._differing.pop(number, None)
+                continue
+            self._differing[number] = differing_objects(
+                snapshot.bucket(number, builds_index=self._builds_index),
+                self._fetch_buckets(different, number),
+                equal=len(peer_digests) - len(different),
+                before=self._differing.get(number, frozenset()),
+            )
+            fetched += 1
+            if fetched == _BUCKETS_PER_ROUND:
+                return
+
+    def _fetch_buckets(self, addresses: Sequence[str], number: str) -> list[Bucket]:
+        answers = peers.fetch(addresses, path=f"/schema/{number}").values()
+        buckets = [bucket for answer in answers if (bucket := _read_bucket(peers.read_body(answer)))]
+        if len(buckets) < len(addresses):
+            raise ServerError("a member did not send its definitions")
+        return buckets
