@@ -34,7 +34,7 @@ def read_database(server, database, *, triggers=True):
         types[table][column] = data_type
     tables = {DATABASE: Contents([collation for (collation,) in server.rows(_COLLATION, database)])}
     for table, columns in types.items():
-        values = ", ".join(_exact_value(quote(column), data_type) for column, data_type in columns.items())
+        values = ", ".join(exact_value(quote(column), data_type) for column, data_type in columns.items())
         rows = server.rows(f"SELECT {values} FROM {quote(database)}.{quote(table)}")
         tables[table] = Contents(_definition(server, database, table), list(columns), rows)
     if triggers:
@@ -43,7 +43,7 @@ def read_database(server, database, *, triggers=True):
     return tables
 
 
-def _exact_value(column, data_type):
+def exact_value(column, data_type):
     if data_type == "float":
         return f"CAST({column} AS DOUBLE)"
     if data_type == "enum":  # The number tells an invalid value from an empty label.
@@ -53,13 +53,9 @@ def _exact_value(column, data_type):
 
 def _definition(server, database, table):
     # The default of a binary column need not be valid UTF-8.
-    server.connection.use_unicode = False
-    try:
-        text = server.rows(f"SHOW CREATE TABLE {quote(database)}.{quote(table)}")[0][1].decode(
-            errors="backslashreplace"
-        )
-    finally:
-        server.connection.use_unicode = True
+    text = server.raw_rows(f"SHOW CREATE TABLE {quote(database)}.{quote(table)}")[0][1].decode(
+        errors="backslashreplace"
+    )
     # Counters differ a little between healthy members. A counter that was raised must stay raised.
     text = re.sub(
         r" AUTO_INCREMENT=(\d+)", lambda match: " HIGH_COUNTER" if int(match[1]) >= HIGH_COUNTER else "", text

@@ -12,6 +12,9 @@ class Report:
     failures: list = field(default_factory=list)
     #: The refused inputs, by command and cause.
     refusals: dict = field(default_factory=lambda: defaultdict(list))
+    #: The statements that sessions have sent, and those of them that gave no error.
+    statements: int = 0
+    succeeded: int = 0
 
     def add_failure(self, command, description, *details):
         self.failures.append(
@@ -30,5 +33,7 @@ class Report:
         for (command, cause), refused in sorted(self.refusals.items()):
             lines.append(f"{len(refused):4} refused by {command}: {cause}")
             lines.append(f"       such as: {refused[0]}")
+        if self.statements:
+            lines.append(f"{self.statements} statements, of which {self.succeeded} succeeded")
         lines.append(f"seed {self.seed}: {len(self.failures)} failures")
         return "\n".join(lines)

@@ -34,6 +34,14 @@ class Server:
             cursor.execute(statement, arguments or None)
             return list(cursor.fetchall())
 
+    def raw_rows(self, statement, *arguments):
+        """Like :meth:`rows`, but return text as bytes."""
+        self.connection.use_unicode = False
+        try:
+            return self.rows(statement, *arguments)
+        finally:
+            self.connection.use_unicode = True
+
     def error_of(self, statement):
         """Run a statement. Return the number of the error with which the server rejects it, or 0."""
         try:
@@ -49,13 +57,18 @@ class Server:
         command = [*self.prefix, "mariadb", "--no-defaults", "--skip-ssl", *options, database]
         return subprocess.run(command, input=script, capture_output=True, check=False).stderr.decode(errors="replace")
 
+    def take_files(self, pattern):
+        """Remove the files in the container that match a shell pattern, and return their text."""
+        command = [*self.prefix, "sh", "-c", f"cat {pattern}; rm -f {pattern}"]
+        return subprocess.run(command, input="", capture_output=True, text=True, check=False).stdout
+
     def load(self, database, script):
         errors = self.run_client(database, script)
         assert not errors, f"the stock client failed on {self.name}: {errors[:5000]}"
 
 
-def _session(**options):
-    return pymysql.connect(user="root", autocommit=True, ssl_disabled=True, read_timeout=900, **options)
+def _session(timeout_s=900, **options):
+    return pymysql.connect(user="root", autocommit=True, ssl_disabled=True, read_timeout=timeout_s, **options)
 
 
 @contextlib.contextmanager
@@ -65,7 +78,7 @@ def open_reference(source):
 
 
 @contextlib.contextmanager
-def open_member(params, node):
+def open_member(params, node, timeout_s=900):
     machine = ["docker", "exec", "-i", f"swarmbook-{params.cluster}-{node}"]
     label = f"label=com.docker.swarm.service.name={params.mariadb_cluster_name}_{node}"
     container = subprocess.check_output([*machine, "docker", "ps", "-qf", label], input="", text=True).strip()
@@ -74,8 +87,8 @@ def open_member(params, node):
     near, far = socket.socketpair()
     relay = [*prefix, "socat", "-", f"UNIX-CONNECT:{path}"]
     # In its own session, the relay survives Ctrl-C, so that the temporary databases can still be removed.
-    with subprocess.Popen(relay, stdin=far, stdout=far, start_new_session=True), near:
+    with subprocess.Popen(relay, stdin=far, stdout=far, stderr=subprocess.DEVNULL, start_new_session=True), near:
         far.close()
-        with _session(defer_connect=True, init_command="SET time_zone = '+00:00'") as connection:
+        with _session(timeout_s, defer_connect=True, init_command="SET time_zone = '+00:00'") as connection:
             connection.connect(near)
             yield Server(node, prefix, path, connection)
