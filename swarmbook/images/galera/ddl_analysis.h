@@ -32,25 +32,6 @@ static const char *const member_keywords[] = {"CURRENT_USER", "CURRENT_ROLE", "S
 static const char *const objects[] = {
   "TABLE", "TABLES", "INDEX", "SEQUENCE", "VIEW", "TRIGGER", "PROCEDURE", "FUNCTION", "PACKAGE", "EVENT", "DATABASE", "SCHEMA", NULL};
 
-static inline int is_empty(token t)
-{
-  return t.start == t.end;
-}
-
-static inline int is_any(token t, const char *const *words)
-{
-  for (; *words; words++)
-    if (is(t, *words)) return 1;
-  return 0;
-}
-
-#define IS_ANY(t, ...) is_any(t, (const char *const[]) {__VA_ARGS__, NULL})
-
-static inline token after(const query *q, token t)
-{
-  return next(q, t.end);
-}
-
 static inline int ends_statement(token t)
 {
   return is_empty(t) || is(t, ";");

@@ -17,6 +17,7 @@ extern const struct charset_info_st my_charset_utf8mb4_general_ci;
 bool thd_is_slave(const MYSQL_THD thd);
 char wsrep_thd_is_applying(const MYSQL_THD thd), wsrep_thd_is_local_toi(const MYSQL_THD thd);
 void create_log_cache(MYSQL_THD thd) __asm__("_ZN3THD21binlog_setup_trx_dataEv");
+bool end_statement_without_changes(MYSQL_THD thd) __asm__("_Z19trans_rollback_stmtP3THD");
 void join_log_to_statement(MYSQL_THD thd, bool also_to_transaction) __asm__("_Z29wsrep_register_binlog_handlerP3THDb");
 
 #define OPTION_BIN_LOG (1ULL << 18)
@@ -59,23 +60,28 @@ static void correct_options(MYSQL_THD thd)
   }
 }
 
-/* Tells whether a statement that may write rows is about to begin. Those in triggers and functions belong to their caller. */
-static int begins_writing(MYSQL_THD thd, unsigned int event_class, const void *event)
-{
-  const struct mysql_event_table *table = event;
-  const struct mysql_event_general *general = event;
-  if (event_class == MYSQL_AUDIT_TABLE_CLASS)
-    return table->event_subclass == MYSQL_AUDIT_TABLE_LOCK && !table->read_only && strcmp(table->database.str, "mysql");
-  /* Under LOCK TABLES, a statement locks no table. */
-  return (is_new_query(thd, general) || is_command(general, "Execute")) && holds_table_locks(thd);
-}
-
 /* Lets a rollback of the statement truncate the write set, as it does with binary logs. */
 static void allow_statement_rollback(MYSQL_THD thd)
 {
-  if (wsrep_thd_is_local_toi(thd) || thd_sql_command(thd) == SQLCOM_CREATE_TABLE) return;
   create_log_cache(thd);
   join_log_to_statement(thd, false);
+}
+
+/* A statement locks all its tables before it writes a row, also those of its triggers and functions. */
+static void on_table_lock(MYSQL_THD thd, const struct mysql_event_table *event)
+{
+  if (event->read_only || !strcmp(event->database.str, "mysql")) return;
+  if (!wsrep_thd_is_local_toi(thd) && thd_sql_command(thd) != SQLCOM_CREATE_TABLE) allow_statement_rollback(thd);
+}
+
+/* Under LOCK TABLES, a statement locks no table, so only its text shows that it will write. */
+static void on_query_with_locked_tables(MYSQL_THD thd, const struct mysql_event_general *event)
+{
+  char *text = (char *) event->general_query;
+  query q = query_ending_at(thd, text + event->general_query_length);
+  /* After a syntax error, the log is still joined to the last statement. A COMMIT would then crash the server. */
+  end_statement_without_changes(thd);
+  if (IS_ANY(next(&q, text), "INSERT", "REPLACE", "UPDATE", "DELETE", "LOAD")) allow_statement_rollback(thd);
 }
 
 /* The statement has been parsed, and the server is about to log the output of SHOW CREATE TABLE. */
@@ -100,18 +106,33 @@ static void restore_settings(MYSQL_THD thd)
   saved.thd = NULL;
 }
 
-/* Runs before and after each statement, and whenever a statement locks, creates, alters or drops a table. */
+static int needs_statement_rollback(MYSQL_THD thd)
+{
+  return wsrep_emulate_bin_log && thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN);
+}
+
+/* Runs whenever a statement locks, creates, alters or drops a table. */
+static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
+{
+  if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK && needs_statement_rollback(thd)) on_table_lock(thd, event);
+  /* A replica's thread reports no end of its statements, and gets definitions that are already complete. */
+  if (event->event_subclass == MYSQL_AUDIT_TABLE_CREATE && !thd_is_slave(thd)) prepare_definition(thd);
+}
+
+/* Runs before and after each statement. */
+static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *event)
+{
+  int begins = is_new_query(thd, event) || is_command(event, "Execute");
+  if (begins && holds_table_locks(thd) && needs_statement_rollback(thd)) on_query_with_locked_tables(thd, event);
+  if (event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS && saved.thd == thd) restore_settings(thd);
+}
+
 static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)
 {
-  unsigned int subclass = *(const unsigned int *) event;
-  if (!thd) return;
-  if (saved.thd == thd && event_class == MYSQL_AUDIT_GENERAL_CLASS && subclass == MYSQL_AUDIT_GENERAL_STATUS) restore_settings(thd);
-  if (!wsrep_on(thd) || wsrep_thd_is_applying(thd)) return;
+  if (!thd || !wsrep_on(thd) || wsrep_thd_is_applying(thd)) return;
   correct_options(thd);
-  if (wsrep_emulate_bin_log && thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN) && begins_writing(thd, event_class, event))
-    allow_statement_rollback(thd);
-  /* A replica's thread reports no end of its statements, and gets definitions that are already complete. */
-  if (event_class == MYSQL_AUDIT_TABLE_CLASS && subclass == MYSQL_AUDIT_TABLE_CREATE && !thd_is_slave(thd)) prepare_definition(thd);
+  if (event_class == MYSQL_AUDIT_TABLE_CLASS) on_table_event(thd, event);
+  else on_general_event(thd, event);
 }
 
 static struct st_mysql_audit descriptor = {

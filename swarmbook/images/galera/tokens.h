@@ -116,3 +116,22 @@ static inline token unquoted(token t)
 {
   return t.end - t.start > 1 && is_quote(*t.start) ? (token) {t.start + 1, t.end - 1} : t;
 }
+
+static inline int is_empty(token t)
+{
+  return t.start == t.end;
+}
+
+static inline int is_any(token t, const char *const *words)
+{
+  for (; *words; words++)
+    if (is(t, *words)) return 1;
+  return 0;
+}
+
+#define IS_ANY(t, ...) is_any(t, (const char *const[]) {__VA_ARGS__, NULL})
+
+static inline token after(const query *q, token t)
+{
+  return next(q, t.end);
+}
