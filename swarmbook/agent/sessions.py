@@ -19,6 +19,7 @@ _ROW_CHANGE_LOCKS = frozenset({"MDL_SHARED_READ", "MDL_SHARED_WRITE"})
 #: A schema change holds this lock on its database while it waits for a table.
 _DATABASE_LOCK = "MDL_INTENTION_EXCLUSIVE"
 _SCHEMA_CHANGE_WAITS = ("Waiting to execute in isolation", "Waiting for table metadata lock")
+_FLUSH_WAIT = "Waiting for table flush"
 #: The state of an applier that waits for earlier transactions to commit.
 _COMMIT_ORDER_STATE = "Waiting for certification"
 #: The states of a client that does the same: with a transaction, under LOCK TABLES, and with a schema change.
@@ -91,6 +92,19 @@ class Session:
     def runs_schema_change(self) -> bool:
         """Like ``changes_schema``, but false while a client's change waits for its turn or for another lock."""
         return self.changes_schema and self.state not in _SCHEMA_CHANGE_WAITS
+
+    @property
+    def is_waiting_change(self) -> bool:
+        """Whether this is an applier or a client's schema change that waits for a lock."""
+        if self.is_applier:
+            return self.waits_for_lock
+        return _DATABASE_LOCK in self.locks and self.state in (*_SCHEMA_CHANGE_WAITS, _FLUSH_WAIT)
+
+    @property
+    def applies_rows(self) -> bool:
+        """Whether this is an applier that is working on a transaction."""
+        waits = self.waits_for_lock or self.state == _COMMIT_ORDER_STATE
+        return self.is_applier and bool(self.locks & _ROW_CHANGE_LOCKS) and not waits
 
     @property
     def holds_locks_in_queue(self) -> bool:
@@ -171,17 +185,23 @@ def is_deadlocked(sessions: Sequence[Session]) -> bool:
     """
     later = [session for session in sessions if session.holds_locks_in_queue]
     others = [session for session in sessions if session not in later]
-    waits_for_lock = any(session.waits_for_lock or session.state in _SCHEMA_CHANGE_WAITS for session in others)
-    return bool(later) and waits_for_lock and not any(session.keeps_locks for session in others)
+    if not later or any(session.keeps_locks or session.applies_rows for session in others):
+        return False
+    return any(session.is_waiting_change for session in others)
 
 
 def schema_change_blockers(sessions: Sequence[Session]) -> list[Session]:
-    """Return the sessions with LOCK TABLES, if a client's schema change is waiting and none is running."""
-    clients = [session for session in sessions if not session.is_applier]
-    waiting = any(session.state in _SCHEMA_CHANGE_WAITS and _DATABASE_LOCK in session.locks for session in clients)
-    if not waiting or any(session.runs_schema_change for session in sessions):
+    """Return the clients that may block another client's schema change, which aborts all other sessions in its way."""
+    if any(session.runs_schema_change for session in sessions):
         return []
-    return [session for session in sessions if session.blocks_appliers and not session.holds_global_lock]
+    clients = [session for session in sessions if session.is_client]
+    waits = {session.state for session in sessions if not session.is_applier and _DATABASE_LOCK in session.locks}
+    if _FLUSH_WAIT in waits:
+        # After ANALYZE TABLE, the change waits until every session has closed the table. Those behind it never do.
+        return [session for session in clients if session.state == _COMMIT_ORDER_STATE]
+    if waits.isdisjoint(_SCHEMA_CHANGE_WAITS):
+        return []
+    return [session for session in clients if session.blocks_appliers and not session.holds_global_lock]
 
 
 def blocking_session(sessions: Iterable[Session]) -> str:

@@ -156,9 +156,9 @@ class Watchdog:
             flow_control.restore()
 
     def _unblock_schema_change(self, sessions: Sequence[Session]) -> None:
-        # Only a change that has been replicated holds up all commits. Another member has then applied it.
-        if stalls.is_behind_another_member(self._progress, self._peers()):
-            self._end(schema_change_blockers(sessions), "its lock blocks a schema change, which holds up all commits")
+        # Only a change that has been replicated holds up all commits. Any other member has then applied it.
+        if self._progress.size == 1 or stalls.is_behind_another_member(self._progress, self._peers()):
+            self._end(schema_change_blockers(sessions), "it blocks a schema change, which holds up all commits")
 
     def _time_needed(self, others: Sequence[Progress]) -> float:
         now = time.monotonic()

@@ -16,6 +16,7 @@ from swarmbook.images.releases import DEFAULT_VERSION, RELEASES_URL, download_pr
 from swarmbook.record.reader import read_record
 
 from .conftest import ROOT, Done, Lab
+from .generated.sessions import assert_sessions_pass
 
 NODES = ["sw1", "sw2", "sw3"]
 #: The folder for the runs and their signers' keys, which `make docs` publishes in CI.
@@ -26,7 +27,7 @@ NO_OVERLAY = re.compile("driver not supported|backing file system is unsupported
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    return make_lab(NODES, consul_source="auto")
+    return make_lab(NODES, consul_source="auto", endpoint_writer_port=3307)
 
 
 def built(lab: Lab) -> Done:
@@ -140,6 +141,12 @@ with swarmbook.open_book({lab.file()!r}) as book:
     print(roles.fenced.sum(), "fenced")
 """
     lab.call([sys.executable, "-c", code]).expect(0, "2 fenced")
+
+
+@pytest.mark.slow
+def test_an_applications_sessions_keep_the_members_equal(lab: Lab) -> None:
+    built(lab)
+    assert_sessions_pass(lab, statements=600, seed=1, kinds=["alone", "reports", "together"])
 
 
 @pytest.mark.slow

@@ -53,7 +53,7 @@ static inline statement read_statement(const query *q, char *start)
     s.settings_end = find_outer(q, s.verb, "FOR");
     s.verb = after(q, s.settings_end);
   }
-  if (!IS_ANY(s.verb, "CREATE", "ALTER", "DROP", "RENAME", "OPTIMIZE", "REPAIR")) return s;
+  if (!IS_ANY(s.verb, "CREATE", "ALTER", "DROP", "RENAME", "OPTIMIZE", "REPAIR", "TRUNCATE")) return s;
   for (t = after(q, s.verb); !ends_statement(t); last = t, t = after(q, t))
   {
     if (is(last, "=") || is(last, "@")) continue; /* a part of a definer */
@@ -78,6 +78,24 @@ static inline int builds_table(const statement *s)
 static inline int has_existence_clause(const query *q, const statement *s)
 {
   return is(after(q, s->object), "IF");
+}
+
+/* Returns the first clause NOWAIT or WAIT n after the token `t`, or an empty token. */
+static inline token find_wait_clause(const query *q, const statement *s, token t)
+{
+  /* After these, a word is a name. */
+  static const char *const before_name[] = {"TABLE", "TABLES", "INDEX", "EXISTS", "ON", "TO", "TRUNCATE", ",", ".", "(", NULL};
+  token none = {q->end, q->end};
+  if (!IS_ANY(s->object, "TABLE", "TABLES", "INDEX") || is_statement(s, "CREATE", "TABLE")) return none;
+  for (token last = t; !ends_statement(t = after(q, last)); last = t)
+  {
+    if (is_any(last, before_name) || is_any(t, before_name) || IS_ANY(t, "IF", "NOT")) continue;
+    if (is(t, "NOWAIT")) return t;
+    if (is(t, "WAIT") && !is_empty(after(q, t)) && is_digit(*after(q, t).start)) return (token) {t.start, after(q, t).end};
+    /* In ALTER TABLE, the clause can only follow the table's name. */
+    if (is(s->verb, "ALTER")) break;
+  }
+  return none;
 }
 
 static inline row_effect worse(row_effect a, row_effect b)
@@ -120,9 +138,24 @@ static inline token column_name(const query *q, token keyword)
 typedef struct
 {
   int (*has_column)(void *table, token name);
+  int (*has_counter)(void *table); /* an AUTO_INCREMENT column, whose next value differs between members */
   void *table;
   int has_insert_id; /* the session has chosen its next AUTO_INCREMENT value */
 } altered_table;
+
+/* SERIAL is also a valid name. The type follows the column's name, or stands in SERIAL DEFAULT VALUE. */
+static inline int is_serial_type(const query *q, token column, token serial)
+{
+  token following = after(q, serial);
+  if (is(following, "DEFAULT")) return is(after(q, following), "VALUE");
+  return serial.start > column.start && !IS_ANY(column, "INDEX", "KEY", "UNIQUE", "CONSTRAINT") && !IS_ANY(following, "(", ".");
+}
+
+static inline row_effect effect_of_numbering(const altered_table *table, int is_new_column)
+{
+  if (table->has_insert_id) return DIFFERENT_ROWS;
+  return is_new_column && table->has_counter(table->table) ? UNKNOWN_ROWS : DEPENDS_ON_ROW_ORDER;
+}
 
 /* Classifies an ALTER TABLE statement. Only a new column fills the existing rows with its default. */
 static inline row_effect effect_on_rows(const query *q, const statement *s, const altered_table *table)
@@ -153,7 +186,8 @@ static inline row_effect effect_on_rows(const query *q, const statement *s, cons
     else if (is(t, ",") && depth == 1 && in_list) column = column_name(q, t), is_new = -1, in_default = 0;
     else if (clause == OTHER) continue;
     else if (IS_ANY(t, "REFERENCES", "CHECK", "AFTER", "PARTITION")) in_default = 0;
-    else if (IS_ANY(t, "AUTO_INCREMENT", "SERIAL")) effect = worse(effect, table->has_insert_id ? DIFFERENT_ROWS : DEPENDS_ON_ROW_ORDER);
+    else if (is(t, "AUTO_INCREMENT") || (is(t, "SERIAL") && is_serial_type(q, column, t)))
+      effect = worse(effect, effect_of_numbering(table, clause != EDIT));
     else if (is(t, "DEFAULT")) in_default = 1;
     else if (in_default) found = effect_of_token(q, last, t);
     if (found == SAME_ROWS) continue;
@@ -163,26 +197,39 @@ static inline row_effect effect_on_rows(const query *q, const statement *s, cons
     else if (adds && removes) effect = worse(effect, UNKNOWN_ROWS);
   }
   if (removes) effect = worse(effect, on_existing_columns);
-  return may_call_member_function(last.end, q->end) ? worse(effect, UNKNOWN_ROWS) : effect;
+  if (skip_comments(q, last.end) == q->end || !may_call_member_function(last.end, q->end)) return effect;
+  return worse(effect, UNKNOWN_ROWS);
 }
 
-/* Tells whether a name stands where a schedule needs a value. It can only be a variable of a stored program. */
-static inline int is_program_variable(const query *q, token last, token t)
+static const char *const schedule_keywords[] = {
+  "AT", "EVERY", "STARTS", "ENDS", "INTERVAL", "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME", "LOCALTIME", "LOCALTIMESTAMP",
+  "UTC_TIMESTAMP", "UTC_DATE", "UTC_TIME", "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE", "SECOND", "MICROSECOND", "CASE", "WHEN",
+  "THEN", "ELSE", "END", "AND", "OR", "XOR", "NOT", "IS", "NULL", "TRUE", "FALSE", "BETWEEN", "LIKE", "DIV", "MOD", "AS", "FROM", "DATE", "TIME",
+  "DATETIME", "SIGNED", "UNSIGNED", "INTEGER", "INT", "CHAR", NULL};
+
+/* Tells whether a token of a schedule is a name. It can then only be a variable of a stored program. */
+static inline int is_program_variable(const query *q, token t)
 {
   token following = after(q, t);
-  int is_name = *t.start == '`' || (in_word(*t.start) && !is_digit(*t.start));
-  if (!is_name || !IS_ANY(last, "AT", "EVERY", "STARTS", "ENDS", "INTERVAL")) return 0;
+  char *underscore = memchr(t.start, '_', t.end - t.start);
+  if (*t.start != '`' && (!in_word(*t.start) || is_digit(*t.start))) return 0;
   if (is(following, "(") || (!is_empty(following) && is_quote(*following.start))) return 0;
-  return !IS_ANY(t, "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME", "LOCALTIME", "LOCALTIMESTAMP", "UTC_TIMESTAMP", "UTC_DATE",
-                 "UTC_TIME", "INTERVAL", "CASE");
+  /* A unit such as DAY_HOUR */
+  if (underscore && is_any((token) {t.start, underscore}, schedule_keywords) && is_any((token) {underscore + 1, t.end}, schedule_keywords)) return 0;
+  return !is_any(t, schedule_keywords);
 }
 
 /* Tells whether the members would compute different times for CREATE EVENT or ALTER EVENT. */
 static inline int has_member_schedule(const query *q, const statement *s)
 {
-  token last = find_outer(q, s->object, "SCHEDULE");
-  for (token t = after(q, last); !is_empty(t) && !IS_ANY(t, "DO", "RENAME"); last = t, t = after(q, t))
-    if (effect_of_token(q, last, t) == DIFFERENT_ROWS || is_program_variable(q, last, t)) return 1;
+  token last = s->object, t = after(q, last);
+  while (!is_empty(t) && !is(t, "DO") && !(is(last, "ON") && is(t, "SCHEDULE"))) last = t, t = after(q, t);
+  if (!is(t, "SCHEDULE")) return 0;
+  for (last = t, t = after(q, t); !ends_statement(t); last = t, t = after(q, t))
+  {
+    if (IS_ANY(t, "DO", "ON", "RENAME", "ENABLE", "DISABLE", "COMMENT")) break;
+    if (effect_of_token(q, last, t) == DIFFERENT_ROWS || is_program_variable(q, t)) return 1;
+  }
   return 0;
 }
 

@@ -74,25 +74,33 @@ static inline int differs_from_global(MYSQL_THD thd, const char *name, value_kin
 }
 
 /*
-  Writes the status variables that the server adds only if a statement has used them. Galera replicates a statement before it
-  runs, so they would usually be missing. An applier would then use its last time zone, whole seconds, and no collations.
+  The server adds the next three status variables only if a statement has used them. Galera replicates a statement before it runs,
+  so they would usually be missing. An applier would then use its last time zone, whole seconds, and no collations.
 */
-static inline void write_status_variables(FILE *stream, MYSQL_THD thd)
+static inline void write_time_zone(FILE *stream, MYSQL_THD thd)
 {
   value zone = value_of(thd, "time_zone", KEYWORDS, SHOW_OPT_SESSION);
-  void *collations = variable("character_set_collations");
   fprintf(stream, "%c%c%s", Q_TIME_ZONE, (int) strlen(zone.text), zone.text);
+}
+
+static inline void write_microseconds(FILE *stream, MYSQL_THD thd)
+{
   fputc(Q_MICROSECONDS, stream);
   write_integer(stream, statement_time(thd).second_part, 3);
-  if (collations)
+}
+
+/* This variable must be the last, because MariaDB 10.11 does not know it, and stops reading there. */
+static inline void write_collations(FILE *stream, MYSQL_THD thd)
+{
+  void *collations = variable("character_set_collations");
+  const collation_map *map;
+  if (!collations) return;
+  map = session_value(collations, thd, NULL);
+  fprintf(stream, "%c%c", Q_CHARACTER_SET_COLLATIONS, map->count);
+  for (unsigned int i = 0; i < map->count; i++)
   {
-    const collation_map *map = session_value(collations, thd, NULL);
-    fprintf(stream, "%c%c", Q_CHARACTER_SET_COLLATIONS, map->count);
-    for (unsigned int i = 0; i < map->count; i++)
-    {
-      write_integer(stream, *map->pairs[i].character_set, 2);
-      write_integer(stream, *map->pairs[i].collation, 2);
-    }
+    write_integer(stream, *map->pairs[i].character_set, 2);
+    write_integer(stream, *map->pairs[i].collation, 2);
   }
 }
 

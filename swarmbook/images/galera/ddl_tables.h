@@ -110,6 +110,11 @@ static inline int has_column(void *table, token name)
   return count_entries(table, "COLUMNS", "COLUMN_NAME =", as_string(name.start, length_of(name)).text) > 0;
 }
 
+static inline int has_counter(void *table)
+{
+  return count_entries(table, "COLUMNS", "EXTRA LIKE", "'%auto_increment%'") != 0;
+}
+
 /* A unique key on NOT NULL columns also counts, because InnoDB orders the rows by it. */
 static inline int has_primary_key(const table_name *table)
 {

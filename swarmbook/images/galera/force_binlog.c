@@ -10,12 +10,13 @@
   - It makes CREATE TABLE ... SELECT log the table's whole definition, in the character set that the event declares.
 */
 #include <mysql/plugin_audit.h>
+#include "ddl_analysis.h"
 #include "session.h"
 
-extern char opt_bin_log, wsrep_emulate_bin_log;
+extern char wsrep_emulate_bin_log;
 extern const struct charset_info_st my_charset_utf8mb4_general_ci;
 bool thd_is_slave(const MYSQL_THD thd);
-char wsrep_thd_is_applying(const MYSQL_THD thd), wsrep_thd_is_local_toi(const MYSQL_THD thd);
+char wsrep_thd_is_local_toi(const MYSQL_THD thd);
 void create_log_cache(MYSQL_THD thd) __asm__("_ZN3THD21binlog_setup_trx_dataEv");
 bool end_statement_without_changes(MYSQL_THD thd) __asm__("_Z19trans_rollback_stmtP3THD");
 void join_log_to_statement(MYSQL_THD thd, bool also_to_transaction) __asm__("_Z29wsrep_register_binlog_handlerP3THDb");
@@ -81,7 +82,7 @@ static void on_query_with_locked_tables(MYSQL_THD thd, const struct mysql_event_
   query q = query_ending_at(thd, text + event->general_query_length);
   /* After a syntax error, the log is still joined to the last statement. A COMMIT would then crash the server. */
   end_statement_without_changes(thd);
-  if (IS_ANY(next(&q, text), "INSERT", "REPLACE", "UPDATE", "DELETE", "LOAD")) allow_statement_rollback(thd);
+  if (IS_ANY(read_statement(&q, text).verb, "INSERT", "REPLACE", "UPDATE", "DELETE", "LOAD")) allow_statement_rollback(thd);
 }
 
 /* The statement has been parsed, and the server is about to log the output of SHOW CREATE TABLE. */

@@ -54,8 +54,8 @@ static void correct_query(MYSQL_THD thd, const struct mysql_event_general *event
   char *text = (char *) event->general_query, *database = (char *) event->database.str;
   query q = query_ending_at(thd, text + event->general_query_length);
   context session = {{database, database + event->database.length}, getenv("GALERA_UNREPLICATED"), may_set_definer, thd};
-  const char *refusal = wsrep_cluster_size > 1 ? find_unreplicated(&q, text, may_set_definer(thd)) : NULL;
-  if (refusal) refuse(thd, refusal);
+  const char *refusal = find_unreplicated(&q, text, may_set_definer(thd));
+  if (refusal && !runs_only_here()) refuse(thd, refusal);
   else rewrite(&q, &session, text);
 }
 

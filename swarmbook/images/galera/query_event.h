@@ -74,20 +74,31 @@ static inline char *append(char *p, const char *start, const char *end)
   return (char *) memcpy(p, start, end - start) + (end - start);
 }
 
-/* Returns new events with more status variables and another statement, which the caller must free. Empty without memory. */
-static inline token rebuild(const query_event *event, token status, token text)
+/* Returns new events with another statement, and with status variables before and after the old ones. The caller must free them. */
+static inline token rebuild(const query_event *event, token first_status, token last_status, token text)
 {
-  char *old_status = event->start + STATUS_OFFSET;
-  size_t size = event->text.start - event->buffer + length_of(status) + length_of(text) + (event->has_checksum ? CHECKSUM_SIZE : 0);
+  char *old_status = event->start + STATUS_OFFSET, *database = old_status + read_integer(event->start + STATUS_SIZE_OFFSET, 2);
+  size_t added = length_of(first_status) + length_of(last_status);
+  size_t size = event->text.start - event->buffer + added + length_of(text) + (event->has_checksum ? CHECKSUM_SIZE : 0);
   char *buffer = malloc(size), *start, *p;
   if (!buffer) return (token) {NULL, NULL};
   start = buffer + (event->start - event->buffer);
   p = append(buffer, event->buffer, old_status);
-  p = append(p, status.start, status.end);
-  p = append(p, old_status, event->text.start);
+  p = append(p, first_status.start, first_status.end);
+  p = append(p, old_status, database);
+  p = append(p, last_status.start, last_status.end);
+  p = append(p, database, event->text.start);
   p = append(p, text.start, text.end);
   store_integer(start + SIZE_OFFSET, buffer + size - start, 4);
-  store_integer(start + STATUS_SIZE_OFFSET, read_integer(start + STATUS_SIZE_OFFSET, 2) + length_of(status), 2);
+  store_integer(start + STATUS_SIZE_OFFSET, database - old_status + added, 2);
   if (event->has_checksum) store_integer(p, my_checksum(0, start, p - start), CHECKSUM_SIZE);
   return (token) {buffer, buffer + size};
+}
+
+/* Completes an event without a checksum. It consists of STATUS_OFFSET zeros, its status variables, a zero and its statement. */
+static inline void complete_header(char *event, size_t size, size_t status_size)
+{
+  event[TYPE_OFFSET] = QUERY_EVENT;
+  store_integer(event + SIZE_OFFSET, size, 4);
+  store_integer(event + STATUS_SIZE_OFFSET, status_size, 2);
 }

@@ -7,6 +7,7 @@
   - Neither a session with LOCK TABLES nor another schema change of this member can deadlock with it.
   - The statement carries the settings of its session, and the clauses that the server loses when it rewrites a statement.
   - A statement that fails on all members with the same error evicts none of them.
+  - A transaction carries the settings with which the other members compute its generated columns.
   - A statement that would leave the members different is refused.
   - A statement that may have given them different rows is recorded, until the members have been compared.
 */
@@ -17,23 +18,22 @@
 #include "ddl_analysis.h"
 #include "ddl_settings.h"
 #include "ddl_tables.h"
+#include "row_settings.h"
 #include "turns.h"
 
 /* These paths are also in swarmbook/agent/paths.py. */
 #define UNCOMPARED_FOLDER "/var/lib/galera/uncompared"
 #define STOCK_DDL_MARKER "/var/lib/galera/test-with-stock-ddl"
-#define MEMBERS_FILE "/var/lib/galera/members"
-#define RUNNING_SCRIPT_FILE "/run/galera/script"
 
-extern char opt_bin_log;
 MYSQL_THD _current_thd(void);
 MYSQL_LEX_STRING *thd_query_string(MYSQL_THD thd);
 
 /* The parts of version 26 of the wsrep API that this library uses. Debian has no package with its header. */
-enum { WSREP_OK = 0, WSREP_TRX_FAIL = 3, WSREP_NOT_ALLOWED = 10, WSREP_FLAG_PA_UNSAFE = 8 };
+enum { WSREP_OK = 0, WSREP_TRX_FAIL = 3, WSREP_CONN_FAIL = 6, WSREP_NOT_ALLOWED = 10, WSREP_FLAG_PA_UNSAFE = 8 };
 typedef struct { char *data; size_t size; } wsrep_buffer;
 typedef struct { const wsrep_buffer *parts; size_t count; } wsrep_key;
 typedef struct { char history[16]; int64_t seqno; } wsrep_position;
+typedef struct { uint64_t transaction; void *opaque; } wsrep_handle;
 typedef struct wsrep_provider wsrep_provider;
 struct wsrep_provider
 {
@@ -42,7 +42,9 @@ struct wsrep_provider
   int (*certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position);
   void *commit_order_enter;
   int (*commit_order_leave)(wsrep_provider *, const void *handle, const wsrep_position *position, const wsrep_buffer *error);
-  void *next_functions[9];
+  void *next_functions[5];
+  int (*append_data)(wsrep_provider *, wsrep_handle *handle, const wsrep_buffer *data, size_t count, int type, bool copy);
+  void *last_functions[3];
   int (*to_execute_start)(wsrep_provider *, uint64_t connection, const wsrep_key *keys, size_t key_count, const wsrep_buffer *events,
                           size_t count, uint32_t flags, wsrep_position *position);
   int (*to_execute_end)(wsrep_provider *, uint64_t connection, const wsrep_buffer *error);
@@ -62,6 +64,8 @@ typedef struct
 } change;
 
 static wsrep_provider galera;
+static __thread uint64_t last_transaction; /* the transaction whose write set this thread has begun */
+static __thread char marker[100]; /* the file in UNCOMPARED_FOLDER for the running statement, if any */
 static int (*galera_certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback);
 
 /* The server replaces any other error code, and the message with it. */
@@ -92,20 +96,6 @@ static int has_temporary_table(const change *c, size_t step)
     if (is_temporary(c->thd, &table)) return 1;
   }
   return 0;
-}
-
-/* Tells whether nothing will run the statement again: no other member, no standby and no point-in-time restore. */
-static int runs_only_here(void)
-{
-  FILE *members;
-  int names;
-  if (wsrep_cluster_size > 1) return 0;
-  /* The other members get a copy of the data after the init scripts. */
-  if (!access(RUNNING_SCRIPT_FILE, F_OK)) return 1;
-  if (opt_bin_log || !(members = fopen(MEMBERS_FILE, "re"))) return 0;
-  names = fscanf(members, "%*s %c", &(char) {0}) == 1 ? 2 : 1;
-  fclose(members);
-  return names == 1;
 }
 
 static int uses_another_engine(const change *c)
@@ -162,7 +152,7 @@ static const char *check_rows(change *c)
   table_name table = table_of_key(c, 1);
   int has_insert_id = strcmp(value_of(c->thd, "insert_id", INTEGER, SHOW_OPT_SESSION).text, "0");
   long rows;
-  c->effect = effect_on_rows(&c->q, &c->replicated, &(altered_table) {has_column, &table, has_insert_id});
+  c->effect = effect_on_rows(&c->q, &c->replicated, &(altered_table) {has_column, has_counter, &table, has_insert_id});
   if (c->effect == DEPENDS_ON_ROW_ORDER && has_primary_key(&table)) c->effect = SAME_ROWS;
   if (c->effect != DIFFERENT_ROWS) return NULL;
   rows = count_rows(c->thd, &table);
@@ -178,13 +168,12 @@ static void record_if_uncompared(const change *c, int64_t seqno)
 {
   table_name table = table_of_key(c, 1), new_table = table_of_key(c, 0);
   long rows = count_rows(c->thd, &table);
-  char path[100];
   int file;
   if (rows == 0 || (rows == 1 && c->effect == DEPENDS_ON_ROW_ORDER)) return;
-  snprintf(path, sizeof path, UNCOMPARED_FOLDER "/%lld", (long long) seqno);
-  file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_SYNC | O_CLOEXEC, 0644);
+  snprintf(marker, sizeof marker, UNCOMPARED_FOLDER "/%lld", (long long) seqno);
+  file = open(marker, O_WRONLY | O_CREAT | O_APPEND | O_SYNC | O_CLOEXEC, 0644);
   if (file < 0 || dprintf(file, "%s.%s\n", new_table.database, new_table.name) < 0)
-    fprintf(stderr, "safe_ddl: the rows of %s.%s may differ between the members, and %s cannot be written\n", table.database, table.name, path);
+    fprintf(stderr, "safe_ddl: the rows of %s.%s may differ between the members, and %s cannot be written\n", table.database, table.name, marker);
   if (file >= 0) close(file);
 }
 
@@ -206,10 +195,11 @@ static int needs_sent_text(MYSQL_THD thd, const query *q, const statement *sent)
 /* Writes the statement to replicate, with the session's settings. Returns the number of those settings. */
 static int write_statement(FILE *stream, const change *c)
 {
-  query sent_query = query_ending_at(c->thd, c->sent.end);
+  query sent_query = statement_ending_at(c->thd, c->sent.end);
   statement sent = read_statement(&sent_query, c->sent.start);
   int is_as_sent = needs_sent_text(c->thd, &sent_query, &sent), count = 0;
   const statement *s = is_as_sent ? &sent : &c->replicated;
+  const query *q = is_as_sent ? &sent_query : &c->q;
   token text = is_as_sent ? c->sent : c->event.text;
   char *rest = text.start;
   if (builds_table(s) || is(s->object, "VIEW"))
@@ -227,6 +217,8 @@ static int write_statement(FILE *stream, const change *c)
     write_text(stream, text.start, rest);
     fputs(" IF EXISTS", stream);
   }
+  /* A time limit could expire on one member alone. The server ignores it on this member too. */
+  for (token wait = s->object; !is_empty(wait = find_wait_clause(q, s, wait)); rest = wait.end) write_text(stream, rest, wait.start);
   write_text(stream, rest, text.end);
   return count;
 }
@@ -236,11 +228,14 @@ static token correct_events(const change *c)
 {
   token events = {NULL, NULL};
   char *data = NULL;
-  size_t size, status_size;
+  size_t size, time_size, status_size;
   FILE *stream = open_memstream(&data, &size);
   int settings;
   if (!stream) return events;
-  write_status_variables(stream, c->thd);
+  write_time_zone(stream, c->thd);
+  write_microseconds(stream, c->thd);
+  time_size = ftell(stream);
+  write_collations(stream, c->thd);
   status_size = ftell(stream);
   settings = write_statement(stream, c);
   if (!fclose(stream))
@@ -248,7 +243,7 @@ static token correct_events(const change *c)
     token text = {data + status_size, data + size};
     /* This member's binary log gets the settings too, for standbys and restores. */
     int has_failed = settings && builds_table(&c->replicated) && set_query(c->thd, text.start, length_of(text));
-    if (!has_failed) events = rebuild(&c->event, (token) {data, text.start}, text);
+    if (!has_failed) events = rebuild(&c->event, (token) {data, data + time_size}, (token) {data + time_size, text.start}, text);
   }
   free(data);
   return events;
@@ -260,7 +255,7 @@ static const char *examine(change *c, const wsrep_buffer *events, size_t count)
   const MYSQL_LEX_STRING *sent = thd_query_string(c->thd);
   const char *refusal;
   if (count != 1 || !read_query_event(events->data, events->size, &c->event)) return "safe_ddl cannot read this server's events";
-  c->q = query_ending_at(c->thd, c->event.text.end);
+  c->q = statement_ending_at(c->thd, c->event.text.end);
   c->replicated = read_statement(&c->q, c->event.text.start);
   c->sent = sent->str ? (token) {sent->str, sent->str + sent->length} : c->event.text;
   if (runs_only_here()) return NULL;
@@ -312,6 +307,9 @@ static const wsrep_buffer *vote_of(const wsrep_buffer *conditions)
 static int end_schema_change(wsrep_provider *provider, uint64_t connection, const wsrep_buffer *conditions)
 {
   int status = galera.to_execute_end(provider, connection, vote_of(conditions));
+  /* A statement that has failed has changed no rows. */
+  if (*marker && conditions && conditions->size) unlink(marker);
+  *marker = 0;
   end_turn();
   return status;
 }
@@ -319,7 +317,25 @@ static int end_schema_change(wsrep_provider *provider, uint64_t connection, cons
 /* An applier ends every change with this call. */
 static int leave_commit_order(wsrep_provider *provider, const void *handle, const wsrep_position *position, const wsrep_buffer *conditions)
 {
+  MYSQL_THD thd = _current_thd();
+  if (thd && wsrep_thd_is_applying(thd)) reset_row_settings(thd);
   return galera.commit_order_leave(provider, handle, position, vote_of(conditions));
+}
+
+/* Adds a part of a transaction's events to its write set. */
+static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsrep_buffer *data, size_t count, int type, bool copy)
+{
+  MYSQL_THD thd = _current_thd();
+  int is_first_part = handle->transaction != last_transaction;
+  last_transaction = handle->transaction;
+  if (is_first_part && thd && has_own_row_settings(thd))
+  {
+    token event = row_settings_event(thd);
+    int status = event.start ? galera.append_data(provider, handle, &(wsrep_buffer) {event.start, length_of(event)}, 1, type, true) : WSREP_CONN_FAIL;
+    free(event.start);
+    if (status != WSREP_OK) return status;
+  }
+  return galera.append_data(provider, handle, data, count, type, copy);
 }
 
 /* Replicates a transaction. The server calls this function by its name if it has a callback, and otherwise calls certify. */
@@ -327,6 +343,7 @@ int wsrep_certify_v1(wsrep_provider *provider, uint64_t connection, void *handle
 {
   MYSQL_THD thd = _current_thd();
   int status;
+  last_transaction = 0; /* each fragment of a streaming transaction is a write set */
   if (!holds_table_locks(thd) || !access(STOCK_DDL_MARKER, F_OK)) return galera_certify(provider, connection, handle, flags, position, callback);
   *position = (wsrep_position) {.seqno = -1};
   if (!take_turn(thd)) return WSREP_TRX_FAIL;
@@ -350,6 +367,7 @@ int wsrep_loader(wsrep_provider *provider)
   if (!galera_certify || strcmp(provider->version, "26")) return 1;
   galera = *provider;
   provider->certify = certify;
+  provider->append_data = append_data;
   provider->to_execute_start = start_schema_change;
   provider->to_execute_end = end_schema_change;
   provider->commit_order_leave = leave_commit_order;

@@ -1,13 +1,16 @@
 /* Reads a session's settings and privileges. The server exports these functions, but their headers are not usable from C. */
 #pragma once
 #include <stdbool.h>
+#include <stdio.h>
+#include <unistd.h>
 #include <mysql/plugin_audit.h>
 #include <mysql_version.h>
 #include "tokens.h"
 
+extern char opt_bin_log;
 extern long wsrep_cluster_size;
 bool set_query(MYSQL_THD thd, const char *text, size_t length) __asm__("_Z11alloc_queryP3THDPKcm");
-char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd);
+char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd);
 bool lacks_privilege(MYSQL_THD thd, unsigned long long privilege, bool no_errors) __asm__("_Z19check_global_accessP3THD11privilege_tb");
 void *find_variable(const char *name, size_t length) __asm__("_Z19intern_find_sys_varPKcm");
 /* These return the address at which the session, or the server, stores a built-in variable. */
@@ -16,8 +19,13 @@ void *global_value(void *variable, MYSQL_THD thd, void *base) __asm__("_ZNK7sys_
 /* Returns the client's character set, a structure that begins with the ID of its collation. */
 const unsigned int *client_collation(MYSQL_THD thd) __asm__("thd_charset");
 
+/* The supervisor and notebook 07 write these files. */
+#define MEMBERS_FILE "/var/lib/galera/members"
+#define RUNNING_SCRIPT_FILE "/run/galera/script"
+
 #define REFUSAL "Refused, because the Galera members would differ: "
 #define SET_USER_ACL (1ULL << 30)
+#define MODE_ANSI_QUOTES (1ULL << 2)
 #define MODE_NO_BACKSLASH_ESCAPES (1ULL << 20)
 #define OPTION_TABLE_LOCK (1LL << 21)
 #define NO_PAD_COLLATION 1024
@@ -50,11 +58,11 @@ static inline int is_new_query(MYSQL_THD thd, const struct mysql_event_general *
   return command == unparsed && is_command(event, "Query");
 }
 
-static inline int has_backslash_escapes(MYSQL_THD thd)
+static inline int has_mode(MYSQL_THD thd, unsigned long long mode)
 {
   static void *_Atomic sql_mode;
   if (!sql_mode) sql_mode = variable("sql_mode");
-  return !(*(unsigned long long *) session_value(sql_mode, thd, NULL) & MODE_NO_BACKSLASH_ESCAPES);
+  return (*(unsigned long long *) session_value(sql_mode, thd, NULL) & mode) != 0;
 }
 
 static inline int has_ascii_trail_bytes(MYSQL_THD thd)
@@ -73,5 +81,27 @@ static inline int has_ascii_trail_bytes(MYSQL_THD thd)
 
 static inline query query_ending_at(MYSQL_THD thd, char *end)
 {
-  return (query) {end, MYSQL_VERSION_ID, has_backslash_escapes(thd), has_ascii_trail_bytes(thd)};
+  return (query) {end, MYSQL_VERSION_ID, !has_mode(thd, MODE_NO_BACKSLASH_ESCAPES), has_ascii_trail_bytes(thd)};
+}
+
+static inline query statement_ending_at(MYSQL_THD thd, char *end)
+{
+  query q = query_ending_at(thd, end);
+  q.is_one_statement = 1;
+  q.quoted_strings = !has_mode(thd, MODE_ANSI_QUOTES);
+  return q;
+}
+
+/* Tells whether nothing will run a statement again: no other member, no standby and no point-in-time restore. */
+static inline int runs_only_here(void)
+{
+  FILE *members;
+  int names;
+  if (wsrep_cluster_size > 1) return 0;
+  /* The other members get a copy of the data after the init scripts. */
+  if (!access(RUNNING_SCRIPT_FILE, F_OK)) return 1;
+  if (opt_bin_log || !(members = fopen(MEMBERS_FILE, "re"))) return 0;
+  names = fscanf(members, "%*s %c", &(char) {0}) == 1 ? 2 : 1;
+  fclose(members);
+  return names == 1;
 }

@@ -17,6 +17,8 @@ typedef struct
   long version;          /* the server's version, such as 110809 */
   int backslash_escapes; /* a backslash in a string is known to be an escape character */
   int ascii_trail_bytes; /* the second byte of a character may look like punctuation, as in Shift JIS */
+  int is_one_statement;  /* no earlier statement of the query can have changed the character set */
+  int quoted_strings;    /* double quotes are known to enclose a string, not a name */
 } query;
 
 static inline int is_digit(char c)
@@ -63,11 +65,12 @@ static inline char *end_of_quoted(const query *q, char *start)
     char *backslashes = p;
     while (backslashes[-1] == '\\') backslashes--;
     /* In some character sets, the first backslash would be the second byte of a character. */
-    if (backslashes < p && (unsigned char) backslashes[-1] > 127) return NULL;
+    if (backslashes < p && (unsigned char) backslashes[-1] > 127 && (q->ascii_trail_bytes || !q->is_one_statement)) return NULL;
     if ((p - backslashes) % 2)
     {
       /* Other quotes may enclose a name, in which a backslash is an ordinary character. */
-      if (quote != '\'' || !q->backslash_escapes) return NULL;
+      int is_string = quote == '\'' || (quote == '"' && q->quoted_strings);
+      if (!is_string || !q->backslash_escapes) return NULL;
     }
     else if (p + 1 < q->end && p[1] == quote) p++; /* a doubled quote stands for itself */
     else return p + 1;
@@ -75,14 +78,12 @@ static inline char *end_of_quoted(const query *q, char *start)
   return NULL;
 }
 
-/* Returns the next word, quoted text or symbol. The token is empty at the end of the query. */
-static inline token next(const query *q, char *p)
+/* Returns the start of the next token, or the end of the query. Returns NULL if the end of a comment is not certain. */
+static inline char *skip_comments(const query *q, char *p)
 {
   char *start, *end = q->end;
-  token none = {end, end};
-  for (;;)
+  while (p < end)
   {
-    if (p == end) return none;
     if ((unsigned char) *p <= ' ') p++;
     else if (*p == '*' && starts(p, end, "*/") && !starts(p, end, "*/*")) p += 2;
     else if (*p == '/' && starts(p, end, "/*"))
@@ -90,13 +91,22 @@ static inline token next(const query *q, char *p)
       int nests = starts(p, end, "/*!") || starts(p, end, "/*M!");
       if ((start = executed_content(q, p))) { p = start; continue; }
       for (p += 2; p < end && !(*p == '*' && starts(p, end, "*/")); p++)
-        if (nests && starts(p, end, "/*")) return none;
+        if (nests && starts(p, end, "/*")) return NULL;
       if (p < end) p += 2;
     }
     else if (*p == '#' || (*p == '-' && starts(p, end, "--") && (p + 2 == end || (unsigned char) p[2] <= ' ')))
       while (p < end && *p != '\n') p++;
     else break;
   }
+  return p;
+}
+
+/* Returns the next word, quoted text or symbol. The token is empty at the end of the query. */
+static inline token next(const query *q, char *p)
+{
+  char *start, *end = q->end;
+  token none = {end, end};
+  if (!(p = skip_comments(q, p)) || p == end) return none;
   start = p++;
   if (is_quote(*start))
   {

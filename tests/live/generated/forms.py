@@ -144,6 +144,7 @@ _STATEMENTS = {
         *["<create> TABLE <new> <table>"] * 4, "CREATE TABLE IF NOT EXISTS <new> <table>",
         *["CREATE TABLE <if_missing> <new> <filled_table>"] * 2,
         "<create> TEMPORARY TABLE <new> <filled_table>", "<create> TEMPORARY TABLE <new> <table>", "DROP TEMPORARY TABLE <if_exists> <t>",
+        "SET STATEMENT explicit_defaults_for_timestamp = OFF FOR CREATE TABLE <new> (id INT PRIMARY KEY, ts TIMESTAMP)",
         "DROP TABLE <if_exists> <new>", "DROP TABLE <if_exists> <new>, <new>", "TRUNCATE <t>",
         "RENAME TABLE <new> TO <new>", "RENAME TABLE <t:1> TO swap, <t:2> TO <t:1>, swap TO <t:2>",
         "<create> INDEX <index> ON <t> (<c>)", "CREATE UNIQUE INDEX <if_missing> <index> ON <t> (<c>)",
@@ -207,6 +208,8 @@ _REPORTS = {
         # A statement that fails after more rows than one event of the binary log holds.
         ["BEGIN", "<write>", "<late_failure>", "<write>", "COMMIT"],
         ["SET autocommit = 0", "LOCK TABLES t7 WRITE, seq_1_to_2000 READ", "<late_failure>", "COMMIT", "UNLOCK TABLES", "SET autocommit = 1"],
+        # A stored column that depends on the session, which appliers compute again.
+        ["ALTER TABLE t7 ADD IF NOT EXISTS e DECIMAL(30, 12) AS (HOUR(ts) + n / 7) STORED", "UPDATE t7 SET n = n + 1 WHERE id < 9"],
         # A bulk insert into an empty table, as a dump makes it.
         [
             "SET unique_checks = 0, foreign_key_checks = 0", f"CREATE OR REPLACE TABLE t9 (id INT PRIMARY KEY, {COLUMNS})", "BEGIN",

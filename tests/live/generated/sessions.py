@@ -15,6 +15,8 @@ from pathlib import Path
 import pymysql
 from pymysql.constants import CLIENT
 
+from swarmbook.params import load_params
+
 from .. import sources
 from ..conftest import until
 from .contents import differences
@@ -81,6 +83,15 @@ def run_statement(connection, statement):
             raise SessionEnded(f"{error} at: {statement}") from None
         return Outcome(*error.args)
     return Outcome()
+
+
+def assert_sessions_pass(lab, **options):
+    """Run :func:`run_sessions` on a test's lab, and assert that it finds no failure."""
+    login = login_of(lab.book("endpoint", "--json").expect(0).json)
+    report = run_sessions(load_params(lab.home / lab.file()), login, **options)
+    print(report)
+    assert not report.failures, "\n".join(report.failures)
+    assert report.succeeded > report.statements / 2
 
 
 def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS, keep_going=False):
@@ -194,18 +205,14 @@ class Batch:
         self._compare_members(members, together=True)
 
     def _run_session(self, statements):
-        holds_locks = False
         with self._connect(self._login) as connection:
             for statement in statements:
-                holds_locks |= statement.startswith("LOCK TABLES")
                 try:
                     self._run(connection, statement)
                 except SessionEnded:
-                    if not holds_locks:
-                        raise
-                    self._report.add_refusal("the agent", "LOCK TABLES blocks another session's change", statement)
+                    # If its member has stopped, the checks after the batch fail.
+                    self._report.add_refusal("the agent", "the session blocks another session's change", statement)
                     return
-                holds_locks &= statement != "UNLOCK TABLES"
 
     def _create_database(self, server):
         server.rows(f"DROP DATABASE IF EXISTS {DATABASE}")

@@ -10,6 +10,8 @@ _FUNCTIONS = "SELECT * FROM information_schema.SQL_FUNCTIONS ORDER BY 1"
 _SKIPPED_VARIABLES = re.compile(
     # These end the session, or only limit a wait.
     r".*timeout.*|completion_type|timestamp"
+    # With OFF, ALTER TABLE has a random result, also on a standalone server: see docs/schema.md. One form sets it.
+    r"|explicit_defaults_for_timestamp"
     # The plugin force_binlog ignores this one: see docs/mariadb.md.
     r"|sql_log_bin"
     # A standalone server refuses these. The forms for several connections set them.

@@ -63,6 +63,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.diagnosis.status:node_status_probe": [("sw1",)],
     "swarmbook.book.command_step:_check_probe": [("true",)],
     "swarmbook.book.file_step:_file_probe": [("/etc/app.conf",)],
+    "swarmbook.components.galera.uncompared:markers_probe": [("/srv/mariadb/galera/uncompared",)],
     "swarmbook.components.galera.counters:counters_probe": [("galera_sw1",)],
     "swarmbook.book.shared_probes:_with_captured_output": [(LOCAL_SWARM_STATE, [])],
     "swarmbook.components.monitoring.alertmanager:deliveries_probe": [("galera-watch_prometheus",)],

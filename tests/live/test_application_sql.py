@@ -1,0 +1,285 @@
+"""An application's SQL neither splits nor stops the cluster, and the cluster reports what it cannot prevent.
+
+Runs on both MariaDB series, with eight appliers and without binary logs.
+"""
+
+import contextlib
+import os
+import shlex
+from concurrent.futures import ThreadPoolExecutor
+
+import pymysql
+import pytest
+
+from swarmbook.agent import paths, stalls
+
+from .conftest import until
+from .generated.sessions import assert_sessions_pass
+from .test_endpoint import NODES, WRITER, agent_status, connect, container, inside, writer
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "2000"))
+SEED = int(os.environ.get("SWARMBOOK_GENERATED_SEED", "1"))
+REFUSED = 1180
+ONLY_HERE = "SET wsrep_on = OFF;"
+
+
+@pytest.fixture(scope="module", params=os.environ.get("SWARMBOOK_TEST_SERIES", "11.8 10.11").split())
+def lab(request, make_lab):
+    made = make_lab(
+        NODES,
+        lab_disk_gb=8,
+        swarm_managers=1,
+        with_endpoint=True,
+        endpoint_writer_port=WRITER,
+        mariadb_version=request.param,
+        mariadb_settings=["wsrep_slave_threads=8"],
+    )
+    made.ensure_built()
+    yield made
+    made.close()
+
+
+@contextlib.contextmanager
+def session(lab):
+    """Yield a function that runs a statement as the application, and returns its rows or the number of its error."""
+
+    def run(statement):
+        try:
+            cursor.execute(statement)
+        except pymysql.MySQLError as error:
+            return error.args[0]
+        return cursor.fetchall()
+
+    with contextlib.closing(connect(lab, NODES[0], WRITER)) as connection:
+        connection.autocommit(True)
+        cursor = connection.cursor()
+        yield run
+
+
+def app(lab, *statements):
+    """Run statements in one session, and return the numbers of their errors."""
+    with session(lab) as run:
+        return [result for result in map(run, statements) if isinstance(result, int)]
+
+
+def root(lab, node, statements):
+    return inside(lab, node, f"mariadb -N --default-character-set=utf8mb4 app -e {shlex.quote(statements)}")
+
+
+def everywhere(lab, query):
+    """Run a query on every member, assert that the results are equal, and return the result."""
+    (result,) = {root(lab, node, f"SET wsrep_sync_wait = 15; {query}") for node in NODES}
+    return result
+
+
+def findings(lab, kind):
+    return {node: names for node in NODES if (names := agent_status(lab, node)["schema"][kind])}
+
+
+def readers(lab):
+    current = writer(lab)
+    return [node for node in NODES if node != current]
+
+
+@contextlib.contextmanager
+def marker(lab, nodes, path):
+    def on_each(command):
+        for node in nodes:
+            lab.machine(node).sh(f"{command} /var/lib/docker/volumes/galera-data/_data/{path.name}")
+
+    on_each("touch")
+    try:
+        yield
+    finally:
+        on_each("rm -f")
+
+
+def test_a_converted_table_gets_the_default_collation_on_every_member(lab):
+    assert not app(
+        lab,
+        "CREATE TABLE converted (id INT PRIMARY KEY, tag VARCHAR(9)) CHARSET latin1",
+        "ALTER TABLE converted CONVERT TO CHARACTER SET utf8mb4",
+    )
+    collation = everywhere(lab, "SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE TABLE_NAME = 'converted'")
+    assert collation == {"11.8": "utf8mb4_uca1400_ai_ci", "10.11": "utf8mb4_general_ci"}[lab.params["mariadb_version"]]
+
+
+def test_a_schema_change_uses_its_own_sessions_time_zone_and_time(lab):
+    assert not app(lab, "CREATE TABLE zoned (id INT PRIMARY KEY) SELECT 1 AS id")
+    column = "ALTER TABLE zoned ADD {} TIMESTAMP DEFAULT '2020-01-01 12:00:00'"
+    assert not app(
+        lab, "SET time_zone = '+05:00'", column.format("east"), "ALTER TABLE zoned ADD made TIME(6) DEFAULT NOW(6)"
+    )
+    assert not app(lab, column.format("utc"))
+    assert everywhere(lab, "SELECT HOUR(east), HOUR(utc), made FROM zoned").split()[:2] == ["7", "12"]
+
+
+@pytest.mark.parametrize(
+    "form", ["{}", 'EXECUTE IMMEDIATE "{}"', "BEGIN NOT ATOMIC {}; END", "/*!40000 {} */"], ids=range(4)
+)
+def test_a_random_default_is_refused_only_for_existing_rows(lab, form):
+    add = form.format("ALTER TABLE random ADD IF NOT EXISTS `{}` CHAR(36) DEFAULT UUID()").format
+    assert not app(
+        lab, "CREATE OR REPLACE TABLE random (id INT PRIMARY KEY)", add("early"), "INSERT INTO random (id) VALUES (1)"
+    )
+    assert app(lab, add("late")) == [REFUSED]
+    assert not app(lab, add("early"), "ALTER TABLE random MODIFY early VARCHAR(40) DEFAULT UUID()")
+    assert len(everywhere(lab, "SELECT * FROM random").split()) == 2
+    assert not findings(lab, "uncompared")
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        ["BEGIN"],
+        ["SET unique_checks = 0, foreign_key_checks = 0", "BEGIN"],
+        ["SET autocommit = 0", "LOCK TABLES undone WRITE, seq_1_to_5000 READ"],
+    ],
+    ids=["transaction", "bulk insert", "locked"],
+)
+def test_a_statement_that_fails_late_is_undone_on_every_member(lab, start):
+    errors = app(
+        lab,
+        "CREATE OR REPLACE TABLE undone (id INT PRIMARY KEY)",
+        *start,
+        "INSERT INTO undone VALUES (1)",
+        "INSERT INTO undone SELECT 2 + seq % 4999 FROM seq_1_to_5000",
+        "INSERT INTO undone with a syntax error",
+        "COMMIT",
+    )
+    assert errors == [1062, 1064]
+    assert everywhere(lab, "SELECT id FROM undone") == "1"
+
+
+def test_table_locks_do_not_deadlock_with_another_sessions_schema_change(lab):
+    node = writer(lab)
+    before = container(lab, node)
+    assert not app(lab, "CREATE TABLE locked (id INT PRIMARY KEY)")
+    waiting = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'TRUNCATE%' AND STATE LIKE 'Waiting%'"
+    with session(lab) as holder, ThreadPoolExecutor() as pool:
+        holder("CREATE TABLE other (id INT PRIMARY KEY)")
+        holder("LOCK TABLES locked READ, other WRITE")
+        change = pool.submit(app, lab, "TRUNCATE locked")
+        until(lambda: root(lab, node, waiting))
+        assert isinstance(holder("INSERT INTO other VALUES (1)"), int), "the session must be ended"
+        assert change.result() == []
+    assert everywhere(lab, "SELECT COUNT(*) FROM other") == "0"
+    assert container(lab, node) == before
+
+
+def test_a_definition_that_differs_is_reported_until_it_is_repaired(lab):
+    node = readers(lab)[0]
+    assert not app(lab, "CREATE TABLE `odd-é` (id INT PRIMARY KEY)", "CREATE VIEW shown AS SELECT 1")
+    everywhere(lab, "SELECT * FROM shown")
+    changes = (
+        "ALTER TABLE `odd-é` COMMENT 'a'; CREATE TRIGGER extra AFTER DELETE ON `odd-é` FOR EACH ROW DO 1; "
+        "CREATE PROCEDURE extra() DO 1; CREATE EVENT extra ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1; RENAME TABLE shown TO hidden"
+    )
+    root(lab, node, f"{ONLY_HERE} {changes}")
+    names = [
+        "event app.extra",
+        "procedure app.extra",
+        "table app.odd-é",
+        "trigger app.extra",
+        "view app.hidden",
+        "view app.shown",
+    ]
+    until(lambda: findings(lab, "differing") == {node: names}, why=lambda: str(findings(lab, "differing")))
+    lab.book("status").expect(1, "table app.odd-é", "swarmbook explain members-differ")
+    assert 'swarmbook_member_definition_differs{object="view app.shown"} 1' in inside(
+        lab, node, "curl -s 127.0.0.1:9200/metrics"
+    )
+    repairs = "ALTER TABLE `odd-é` COMMENT ''; DROP TRIGGER extra; DROP PROCEDURE extra; DROP EVENT extra; RENAME TABLE hidden TO shown"
+    root(lab, node, f"{ONLY_HERE} {repairs}")
+    until(lambda: not findings(lab, "differing"))
+    lab.book("status").expect(0)
+
+
+def test_rows_that_may_differ_are_reported_until_they_are_compared(lab):
+    node = writer(lab)
+    assert not app(
+        lab, "CREATE TABLE keyless SELECT seq AS n FROM seq_1_to_3", "ALTER TABLE keyless ADD id SERIAL PRIMARY KEY"
+    )
+    until(lambda: findings(lab, "uncompared") == {node: ["app.keyless"]})
+    lab.book("status").expect(1, "app.keyless")
+    lab.book("verify").expect(0)
+    assert findings(lab, "uncompared")
+    lab.book("verify", "--deep").expect(0)
+    until(lambda: not findings(lab, "uncompared"))
+
+
+def test_a_cascade_into_a_versioned_table_is_reported(lab):
+    reference = "FOREIGN KEY (id) REFERENCES zoned (id) ON DELETE CASCADE"
+    assert not app(lab, f"CREATE TABLE versioned (id INT PRIMARY KEY, {reference}) WITH SYSTEM VERSIONING")
+    until(lambda: list(findings(lab, "uncompared")) == NODES)
+    assert not app(lab, "DROP TABLE versioned")
+    until(lambda: not findings(lab, "uncompared"))
+
+
+def count_alarms(lab):
+    logs = (lab.machine(node).sh(f"docker logs {container(lab, node)}") for node in NODES)
+    return sum(log.count("agent: definitions that differ") for log in logs)
+
+
+def test_a_lagging_member_and_an_online_index_are_no_alarm(lab):
+    before = count_alarms(lab)
+    node = readers(lab)[0]
+    assert not app(lab, "CREATE TABLE indexed (id INT PRIMARY KEY, n INT) SELECT seq id, seq n FROM seq_1_to_50000")
+    everywhere(lab, "SELECT COUNT(*) FROM indexed")
+    with ThreadPoolExecutor() as pool:
+        lock = pool.submit(root, lab, node, "LOCK TABLES indexed READ; DO SLEEP(12)")
+        until(lambda: root(lab, node, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"))
+        assert not app(lab, "ALTER TABLE indexed ADD late INT")
+        assert not root(lab, node, "SHOW COLUMNS FROM indexed LIKE 'late'")
+        lock.exception()
+    writer(lab)
+    lab.book("alter", "CREATE INDEX online ON indexed (n)", "--max-pause", "0").expect(0)
+    until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
+    assert count_alarms(lab) == before
+
+
+def provoke_deadlock(lab):
+    """Create a trigger on a child table and write to its parent, while the readers are busy with a large insert."""
+    assert not app(
+        lab,
+        "DROP TABLE IF EXISTS child, parent",
+        "CREATE TABLE parent (id INT PRIMARY KEY)",
+        "CREATE TABLE child (id INT PRIMARY KEY, parent INT REFERENCES parent (id) ON UPDATE CASCADE)",
+    )
+    everywhere(lab, "SELECT * FROM child")
+    assert not app(
+        lab,
+        "INSERT INTO child SELECT seq, NULL FROM seq_1_to_50000",
+        "CREATE TRIGGER stamp BEFORE INSERT ON child FOR EACH ROW DO 1",
+        "INSERT INTO parent VALUES (1)",
+    )
+
+
+def test_appliers_do_not_overtake_a_schema_change(lab):
+    before = [container(lab, node) for node in NODES]
+    provoke_deadlock(lab)
+    assert everywhere(lab, "SELECT id FROM parent") == "1"
+    assert [container(lab, node) for node in NODES] == before
+
+
+def test_deadlocked_readers_are_named_and_restarted(lab):
+    node = writer(lab)
+    others = readers(lab)
+    before = container(lab, node)
+    with marker(lab, NODES, paths.NO_REMEDIES_MARKER):
+        with marker(lab, NODES, paths.STOCK_DDL_MARKER):
+            provoke_deadlock(lab)
+        until(
+            lambda: all(agent_status(lab, each)["progress"]["fault"] == stalls.DEADLOCK for each in others), timeout=60
+        )
+        lab.book("status").expect(1, stalls.DEADLOCK)
+    until(lambda: all(agent_status(lab, each).get("progress", {}).get("fault") != stalls.DEADLOCK for each in others))
+    writer(lab)
+    assert everywhere(lab, "SELECT id FROM parent") == "1"
+    assert container(lab, node) == before
+    lab.book("verify", "--deep").expect(0)
+
+
+def test_generated_sessions_keep_the_members_equal(lab):
+    assert_sessions_pass(lab, statements=STATEMENTS, seed=SEED)

@@ -1,0 +1,64 @@
+/* Exposes the analysis of schema changes to Python, and fuzzes it if compiled as a program: ddl_driver SEED ROUNDS */
+#include <stdio.h>
+#include <stdlib.h>
+#include "ddl_analysis.h"
+
+static int has_column(void *table, token name)
+{
+  return is(name, "old");
+}
+
+static int has_counter(void *table)
+{
+  return 0;
+}
+
+static query query_of(char *text, long length)
+{
+  return (query) {text + length, 101119, 1, 0, 1, 0};
+}
+
+int effect(char *text, long length)
+{
+  query q = query_of(text, length);
+  statement s = read_statement(&q, text);
+  return effect_on_rows(&q, &s, &(altered_table) {has_column, has_counter});
+}
+
+int schedule_differs(char *text, long length)
+{
+  query q = query_of(text, length);
+  statement s = read_statement(&q, text);
+  return has_member_schedule(&q, &s);
+}
+
+int is_unreplicated(char *text, long length)
+{
+  query q = query_of(text, length);
+  return find_unreplicated(&q, text, 0) != NULL;
+}
+
+static const char *fragments[] = {
+  "ALTER TABLE t ", "CREATE ", "EVENT ", "SET STATEMENT ", "FOR ", "ADD ", "ADD c INT DEFAULT ", "MODIFY ", "COLUMN ", "IF ", "DEFAULT ",
+  "UUID", "RAND", "SCHEDULE ", "EVERY ", "PARTITION BY ", "SELECT ", "DISCARD ", "(", ")", ",", ".", "@", ";", "'", "\"", "`", "\\", "/*!",
+  "/*", "*/", "#", "\n", "\xe9",
+};
+
+/* Prints the number of findings. Each statement has its own allocation, so that the sanitizer sees any overrun. */
+int main(int argc, char **argv)
+{
+  long findings = 0;
+  srand(atoi(argv[1]));
+  for (long round = atol(argv[2]); round; round--)
+  {
+    char original[1024] = "", *text;
+    size_t length;
+    for (int count = rand() % 16; count; count--) strcat(original, fragments[rand() % (sizeof fragments / sizeof *fragments)]);
+    length = strlen(original);
+    if (length && rand() % 4 == 0) length = rand() % length;
+    text = memcpy(malloc(length), original, length);
+    findings += !!effect(text, length) + schedule_differs(text, length) + is_unreplicated(text, length);
+    free(text);
+  }
+  printf("%ld\n", findings);
+}

@@ -1,0 +1,100 @@
+"""The analysis that decides which schema changes are refused or recorded, compiled without a server."""
+
+import ctypes
+import subprocess
+from importlib.resources import files
+from pathlib import Path
+
+import pytest
+
+DRIVER = Path(__file__).with_name("ddl_driver.c")
+SAME, ROW_ORDER, UNKNOWN, DIFFERENT = range(4)
+
+
+def build(output, *options):
+    source = files("swarmbook.images") / "galera"
+    subprocess.run(["cc", "-Wall", "-Werror", "-I", str(source), *options, "-o", output, DRIVER], check=True)
+    return output
+
+
+@pytest.fixture(scope="module")
+def analyse(tmp_path_factory):
+    library = ctypes.CDLL(str(build(tmp_path_factory.mktemp("ddl") / "ddl.so", "-shared", "-fPIC")))
+    return lambda function, text: getattr(library, function)(text.encode(), ctypes.c_long(len(text.encode())))
+
+
+@pytest.mark.parametrize(
+    ("clauses", "effect"),
+    [
+        ("ADD c UUID DEFAULT UUID()", DIFFERENT),
+        ("ADD COLUMN c TEXT NOT NULL DEFAULT (CONCAT('a', `uuid` ())) FIRST", DIFFERENT),
+        ("ADD (a INT DEFAULT 1, c DOUBLE DEFAULT RAND())", DIFFERENT),
+        ("ADD c TEXT DEFAULT CURRENT_USER", DIFFERENT),
+        ("ADD c INT DEFAULT @x", DIFFERENT),
+        ("ADD c INT DEFAULT NEXT VALUE FOR s", DIFFERENT),
+        ("ADD c INT DEFAULT s.nextval", DIFFERENT),
+        ("/*!100100 ADD c UUID DEFAULT UUID() */", DIFFERENT),
+        ("ADD c UUID, ALTER c SET DEFAULT UUID()", DIFFERENT),
+        ("ADD IF NOT EXISTS c UUID DEFAULT UUID()", DIFFERENT),
+        ("DROP old, ADD IF NOT EXISTS old UUID DEFAULT UUID()", DIFFERENT),
+        ("ADD IF NOT EXISTS old UUID DEFAULT UUID()", SAME),
+        ("MODIFY old UUID DEFAULT UUID()", SAME),
+        ("ADD c INT, ALTER COLUMN old SET DEFAULT UUID()", SAME),
+        ("ADD c DATETIME(6) DEFAULT NOW(6)", SAME),
+        ("ADD c INT DEFAULT NULL REFERENCES user (id)", SAME),
+        ("ADD c TEXT DEFAULT 'UUID()' COMMENT 'a@b' AFTER uuid", SAME),
+        ("ADD c TEXT AS (UUID()) VIRTUAL", SAME),
+        ("ADD c INT, AUTO_INCREMENT = 5", SAME),
+        ("ADD c INT /* add_users */ -- brand", SAME),
+        ("ADD serial TEXT, ADD INDEX k (serial)", SAME),
+        (r"ADD a INT COMMENT 'é\'s', ADD c UUID DEFAULT UUID()", DIFFERENT),
+        ("ADD c SERIAL", ROW_ORDER),
+        ("ADD c INT AUTO_INCREMENT PRIMARY KEY", ROW_ORDER),
+        ("ADD c DOUBLE DEFAULT RAND(7)", ROW_ORDER),
+        (r'ADD a INT COMMENT "\"", ADD c UUID DEFAULT UUID()', UNKNOWN),
+        (r'ADD a INT COMMENT "\"", ADD c INT DEFAULT 1', SAME),
+    ],
+)
+def test_only_a_new_columns_default_can_give_different_rows(analyse, clauses, effect):
+    assert analyse("effect", f"SET STATEMENT a = (1) FOR ALTER TABLE app.t {clauses}") == effect
+
+
+@pytest.mark.parametrize(
+    ("schedule", "differs"),
+    [
+        ("EVERY 1 DAY STARTS CURRENT_TIMESTAMP + INTERVAL '1:2' HOUR_MINUTE", False),
+        ("AT TIMESTAMP '2030-01-01 00:00:00'", False),
+        ("AT NOW() + INTERVAL 1 DAY COMMENT 'RAND()'", False),
+        ("EVERY @days DAY", True),
+        ("EVERY days DAY", True),
+        ("AT DATE_ADD(start, INTERVAL 1 DAY)", True),
+        ("AT CAST('2030-01-01' AS DATETIME) ON COMPLETION PRESERVE", False),
+        ("AT NOW() + INTERVAL RAND() * 60 SECOND", True),
+    ],
+)
+def test_only_an_events_schedule_must_be_the_same_on_all_members(analyse, schedule, differs):
+    statement = f"CREATE DEFINER=user@host EVENT e ON SCHEDULE {schedule} DO SET @x = UUID()"
+    assert analyse("schedule_differs", statement) == differs
+
+
+@pytest.mark.parametrize(
+    ("query", "unreplicated"),
+    [
+        ("ALTER PROCEDURE p COMMENT 'a'", True),
+        ("ALTER TABLE t DISCARD TABLESPACE", True),
+        ("CREATE TABLE t PARTITION BY KEY () SELECT 1", True),
+        ("CREATE TABLE t (a INT) PARTITION BY KEY (); SELECT 1", False),
+        ("CREATE TABLE t SELECT SUM(a) OVER (PARTITION BY b), (SELECT 1) FROM u PARTITION (p0)", False),
+        ("ALTER TABLE t DROP discard", False),
+        ("ALTER USER function IDENTIFIED BY 'a'", False),
+        ("SELECT 'ALTER PROCEDURE p'", False),
+    ],
+)
+def test_statements_that_the_server_does_not_replicate_are_found(analyse, query, unreplicated):
+    assert analyse("is_unreplicated", query) == unreplicated
+
+
+@pytest.mark.slow
+def test_the_analysis_stays_inside_its_buffer(tmp_path):
+    program = build(tmp_path / "fuzz", "-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all")
+    assert int(subprocess.check_output([program, "1", "100000"])) > 0
