@@ -1,4 +1,4 @@
-"""Measure the server's CPU time per query with and without swarmbook's two MariaDB plugins.
+"""Measure the server's CPU time per query with and without swarmbook's two MariaDB plugins and its provider.
 
 Usage: python -m benchmarks.plugins [--repeat 5]
 
@@ -17,12 +17,14 @@ from tools.lab import columns
 #: whole query must be tokenized.
 _QUERIES = {
     "SELECT by primary key": ("SELECT v FROM t WHERE id = 1", 50_000),
+    "transaction with one UPDATE": ("BEGIN; UPDATE t SET v = v + 1 WHERE id = 1; COMMIT", 10_000),
     "INSERT of 1 MB with a semicolon at its end": ("INSERT INTO sink VALUES " + "('abcdefg')," * 87_000 + "(';')", 20),
 }
+_PROVIDER = "--wsrep-provider=/usr/lib/galera/safe_ddl.so"
 #: Prints the server's CPU time for the queries on standard input, in seconds.
 _SCRIPT = """mkdir -p /tmp/data/mysql; cd /tmp
 mariadbd --no-defaults --user=root --datadir=/tmp/data --socket=/tmp/socket --skip-networking --skip-grant-tables \
-  --log-bin=binlog --binlog-format=ROW --wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so \
+  --innodb-flush-log-at-trx-commit=0 --binlog-format=ROW --wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so \
   --wsrep-cluster-address=gcomm:// --wsrep-node-address=127.0.0.1 --plugin-load-add=ha_blackhole "$@" > log 2>&1 &
 until mariadb -S socket -e 'CREATE DATABASE d' 2> /dev/null; do kill -0 $!; sleep 0.2; done
 mariadb -S socket d -e 'CREATE TABLE t (id INT PRIMARY KEY) SELECT 1 id, 2 v; CREATE TABLE sink (v TEXT) ENGINE=BLACKHOLE'
@@ -48,7 +50,7 @@ def main() -> None:
         parser.error("there is no Galera image; build it with: make run")
     rows = [["CPU microseconds per query", "without plugins", "with plugins"]]
     for title, query in _QUERIES.items():
-        configurations = [(), ("--plugin-load-add=prefer_innodb;force_binlog",)]
+        configurations = [(), ("--plugin-load-add=prefer_innodb;force_binlog", _PROVIDER)]
         runs = [[_microseconds(images[0], *query, *options) for options in configurations] for _ in range(repeat)]
         rows.append([title, *(f"{statistics.median(us):.1f} ({min(us):.1f} to {max(us):.1f})" for us in zip(*runs))])
     print(columns(rows))

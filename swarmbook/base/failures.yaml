@@ -627,9 +627,13 @@ member-down:
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]
-  means: Typically, a statement was run with `wsrep_on=OFF`.
+  means: Typically, a statement was run with `wsrep_on=OFF`, an older release converted a table's character set, or a client sent one of the statements that `docs/schema.md` lists.
   fix: |
-    Decide which member's version is correct. Save any rows that exist only on the incorrect member.
+    If `swarmbook status PARAMS` reports only that rows may differ, run `swarmbook verify PARAMS --deep`. Equal rows end the report, except for the history of a versioned table.
+
+    If only a table's collation differs, convert the table again, as `docs/divergence.md` describes.
+
+    Otherwise, decide which member's version is correct. Save any rows that exist only on the incorrect member.
 
     Then replace that member's data with a full state transfer, as `docs/divergence.md` describes, and run `swarmbook verify PARAMS --deep`.
   test: tests/live/test_divergence.py::test_verify_names_the_member_and_the_object_that_differ
@@ -735,7 +739,7 @@ commits-stalled:
   codes: [commits-stalled]
   means: Writes are waiting for a lock, a schema change, a slow transaction or a member with a fault. Such a member leaves the cluster by itself only if a healthy majority remains.
   fix: |
-    Run `swarmbook status PARAMS` to see the member and the cause. End a session that holds a lock with `KILL ID` on that member, or repair its disk. Let a schema change or a slow transaction finish.
+    Run `swarmbook status PARAMS` to see the member and the cause. End a session that holds a lock with `KILL ID` on that member, or repair its disk. Let a schema change or a slow transaction finish. A member with deadlocked appliers restarts by itself once another member is ahead of it.
   test: tests/live/test_stalls.py::test_status_names_the_session_that_holds_up_commits
 
 switchover-blocked:

@@ -169,6 +169,8 @@ def test_scheduled_events_run_only_on_the_writer_and_schema_objects_survive_a_re
     app(
         lab,
         "CREATE TABLE Ticks (id INT AUTO_INCREMENT PRIMARY KEY, member TEXT, n INT)",
+        "CREATE TABLE converted (id INT PRIMARY KEY, tag TEXT) CHARSET latin1",
+        "ALTER TABLE converted CONVERT TO CHARACTER SET utf8mb4",
         "CREATE SEQUENCE numbers NOCACHE",
         "CREATE FUNCTION twice(n INT) RETURNS INT RETURN 2 * n",
         "CREATE TRIGGER doubling BEFORE INSERT ON TICKS FOR EACH ROW SET NEW.n = twice(21)",
@@ -188,6 +190,7 @@ def test_scheduled_events_run_only_on_the_writer_and_schema_objects_survive_a_re
     lab.book("restore", "--yes", "--to", gtid).expect(0)
     runs_only_on(lab, writer(lab))
     assert everywhere(lab, "SELECT * FROM answers") == "42"
+    assert everywhere(lab, "SELECT COLLATION(MAX(tag)) = @@collation_server FROM converted") == "1"
     app(lab, "DROP EVENT `tick ``é`", "DROP EVENT paused")
 
 

@@ -169,6 +169,23 @@ def test_the_inspection_cell_of_notebook_28_shows_the_replica_status(two: LabPai
     result.passed("Slave_IO_Running: Yes", "Seconds_Behind_Master: ")
 
 
+def test_a_schema_change_keeps_its_collation_and_time_zone_on_the_standby(two: LabPair) -> None:
+    ensure_replicating(two)
+    write(
+        two.first,
+        "CREATE TABLE converted (id INT PRIMARY KEY, tag TEXT) CHARSET latin1",
+        "INSERT INTO converted VALUES (1, 'a')",
+        "ALTER TABLE converted CONVERT TO CHARACTER SET utf8mb4",
+        "SET STATEMENT time_zone = '+05:00' FOR ALTER TABLE converted ADD at TIMESTAMP DEFAULT '2020-01-01 12:00:00'",
+    )
+    query = "SELECT COLLATION(tag), HOUR(at) FROM converted"
+    for node in SECOND:
+        until(
+            lambda node=node: ask(two.second, node, "SELECT 1 FROM information_schema.COLUMNS WHERE COLUMN_NAME = 'at'")
+        )
+        assert ask(two.second, node, query) == [("utf8mb4_uca1400_ai_ci", 7)]
+
+
 def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(two: LabPair) -> None:
     ensure_replicating(two)
     wait_for_rows(two, list(range(1, 12)))
