@@ -1,0 +1,75 @@
+/* Rewrites a schema change so that the other members run it as its session does. */
+#pragma once
+#include "ddl_change.h"
+
+static void write_text(FILE *stream, const char *start, const char *end)
+{
+  fwrite(start, 1, end - start, stream);
+}
+
+/*
+  Tells whether the client's text is more exact than the server's version of it. That version loses IF NOT EXISTS, gives ALTER VIEW a
+  new definer and SQL SECURITY, and has names and comments in UTF-8 although the event declares the client's character set.
+*/
+static int needs_sent_text(MYSQL_THD thd, const query *q, const statement *sent)
+{
+  if (is(sent->object, "VIEW") && (is(sent->verb, "ALTER") || has_existence_clause(q, sent))) return 1;
+  return is(sent->verb, "CREATE") && IS_ANY(sent->object, "VIEW", "PROCEDURE", "FUNCTION") && !sends_utf8(thd);
+}
+
+/* Writes the statement to replicate, with the session's settings. Returns the number of those settings. */
+static int write_statement(FILE *stream, const change *c)
+{
+  query sent_query = statement_ending_at(c->thd, c->sent.end);
+  statement sent = read_statement(&sent_query, c->sent.start);
+  int is_as_sent = needs_sent_text(c->thd, &sent_query, &sent), count = 0;
+  const statement *s = is_as_sent ? &sent : &c->replicated;
+  const query *q = is_as_sent ? &sent_query : &c->q;
+  token text = is_as_sent ? c->sent : c->event.text;
+  char *rest = text.start;
+  if (builds_table(s) || is(s->object, "VIEW"))
+  {
+    int has_settings = !is_empty(s->settings_end);
+    if (has_settings) rest = s->settings_end.start;
+    write_text(stream, text.start, rest);
+    count = write_assignments(stream, c->thd, has_settings ? ", " : "SET STATEMENT ");
+    if (count) fputs(has_settings ? " " : " FOR ", stream);
+  }
+  /* The server loses IF EXISTS when it removes temporary tables from the statement. */
+  else if (is_statement(s, "DROP", "TABLE") && has_existence_clause(&sent_query, &sent) && !has_existence_clause(&c->q, s))
+  {
+    rest = s->object.end;
+    write_text(stream, text.start, rest);
+    fputs(" IF EXISTS", stream);
+  }
+  /* A time limit could expire on one member alone. The server ignores it on this member too. */
+  for (token wait = s->object; !is_empty(wait = find_wait_clause(q, s, wait)); rest = wait.end) write_text(stream, rest, wait.start);
+  write_text(stream, rest, text.end);
+  return count;
+}
+
+/* Returns the corrected events, which the caller must free. Empty without memory. */
+static token correct_events(const change *c)
+{
+  token events = {NULL, NULL};
+  char *data = NULL;
+  size_t size, time_size, status_size;
+  FILE *stream = open_memstream(&data, &size);
+  int settings;
+  if (!stream) return events;
+  write_time_zone(stream, c->thd);
+  write_microseconds(stream, c->thd);
+  time_size = ftell(stream);
+  write_collations(stream, c->thd);
+  status_size = ftell(stream);
+  settings = write_statement(stream, c);
+  if (!fclose(stream))
+  {
+    token text = {data + status_size, data + size};
+    /* This member's binary log gets the settings too, for standbys and restores. */
+    int has_failed = settings && builds_table(&c->replicated) && set_query(c->thd, text.start, length_of(text));
+    if (!has_failed) events = rebuild(&c->event, (token) {data, data + time_size}, (token) {data + time_size, text.start}, text);
+  }
+  free(data);
+  return events;
+}

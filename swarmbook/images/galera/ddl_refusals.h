@@ -1,0 +1,73 @@
+/* The schema changes that would leave the members different. A reason continues the message in REFUSAL. */
+#pragma once
+#include "ddl_change.h"
+
+static int has_temporary_table(const change *c, size_t step)
+{
+  for (size_t i = 0; i < c->key_count; i += step)
+  {
+    table_name table = table_of_key(c, i);
+    if (is_temporary(c->thd, &table)) return 1;
+  }
+  return 0;
+}
+
+static int uses_another_engine(const change *c)
+{
+  const statement *s = &c->replicated;
+  token engine = find_outer(&c->q, s->object, "ENGINE");
+  token name = column_name(&c->q, s->object);
+  if (!is_empty(engine) || !differs_from_global(c->thd, "default_storage_engine", KEYWORDS)) return 0;
+  /* LIKE copies the engine. It can follow the name, or open the parentheses. */
+  for (token t = next(&c->q, s->object.end), last = t; !is_empty(t); last = t, t = after(&c->q, t))
+    if (t.start > name.start && (is(t, "LIKE") || is(last, "("))) return !is(t, "LIKE");
+  return 1;
+}
+
+static int reads_utf8_differently(MYSQL_THD thd)
+{
+  return !strstr(value_of(thd, "old_mode", KEYWORDS, SHOW_OPT_SESSION).text, "UTF8_IS_UTF8MB3") !=
+         !strstr(value_of(thd, "old_mode", KEYWORDS, SHOW_OPT_GLOBAL).text, "UTF8_IS_UTF8MB3");
+}
+
+/* Returns the reason for refusing a statement whatever the rows of its table, with the safe form, or NULL. */
+static const char *find_refusal(const change *c)
+{
+  const query *q = &c->q;
+  const statement *s = &c->replicated;
+  int moves_partition = is_statement(s, "ALTER", "TABLE") && has_token(q, s->object, "PARTITION") &&
+                        (has_token(q, s->object, "EXCHANGE") || has_token(q, s->object, "CONVERT"));
+  /* The server rewrites such a statement in UTF-8 when it removes the temporary tables. */
+  int drops_misread_name = is_statement(s, "DROP", "TABLE") && !sends_utf8(c->thd) && !is_ascii(c->event.text);
+  if (is_empty(s->object)) return NULL;
+  if (thd_tx_is_read_only(c->thd)) return "they ignore that this session is read-only. Use SET SESSION TRANSACTION READ WRITE first";
+  if (is(s->verb, "RENAME") && has_temporary_table(c, 2)) return "they lack this temporary table. Use ALTER TABLE ... RENAME TO";
+  if ((moves_partition || drops_misread_name || is(s->object, "TRIGGER") || is_statement(s, "DROP", "SEQUENCE")) && has_temporary_table(c, 1))
+    return "they lack this temporary table. Use DROP TEMPORARY for it first";
+  if (is_statement(s, "CREATE", "TABLE") && uses_another_engine(c))
+    return "they ignore this session's default_storage_engine. Add ENGINE=InnoDB";
+  if (reads_utf8_differently(c->thd) && names_utf8(q, s))
+    return "they ignore this session's old_mode when they read 'utf8'. Write utf8mb3 or utf8mb4";
+  if (is(s->object, "EVENT") && has_member_schedule(q, s))
+    return "each would compute its own schedule. Use constants and NOW()";
+  if (IS_ANY(s->object, "TABLE", "VIEW") && has_token(q, s->object, "?"))
+    return "they would not get the parameters. Put the values into the statement";
+  return NULL;
+}
+
+/* Classifies an ALTER TABLE statement. Returns the reason for refusing it, or NULL. */
+static const char *check_rows(change *c)
+{
+  table_name table = table_of_key(c, 1);
+  int has_insert_id = strcmp(value_of(c->thd, "insert_id", INTEGER, SHOW_OPT_SESSION).text, "0");
+  long rows;
+  c->effect = effect_on_rows(&c->q, &c->replicated, &(altered_table) {has_column, has_counter, &table, has_insert_id});
+  if (c->effect == DEPENDS_ON_ROW_ORDER && has_primary_key(&table)) c->effect = SAME_ROWS;
+  if (c->effect != DIFFERENT_ROWS) return NULL;
+  rows = count_rows(c->thd, &table);
+  if (rows == NO_ANSWER && !holds_table_locks(c->thd))
+    return "each would compute its own values for any existing rows, and the table cannot be read now. Repeat the statement";
+  if (rows <= 0) return NULL;
+  return "each would compute its own values for the existing rows. Add the column without this default, fill it with UPDATE, "
+         "and then use ALTER COLUMN ... SET DEFAULT. Or use swarmbook alter";
+}
