@@ -26,7 +26,8 @@ _PROGRAM_QUERIES = {
     "interval_field, starts, ends, on_completion, sql_mode, time_zone FROM mysql.event WHERE db <> 'mysql';",
 }
 #: SHOW CREATE VIEW depends on the view's tables, so a view is read from these lines of its file.
-_VIEW_FIELDS = re.compile(rb"^(?:query|algorithm|definer_\w+|suid|with_check_option|connection_cl_name)=.*", re.M)
+#: ``suid`` is 0 for SQL SECURITY INVOKER. DEFINER is 1 or 2, depending on whether the statement has named it.
+_VIEW_FIELDS = re.compile(rb"^(?:(?:query|algorithm|definer_\w+|with_check_option|connection_cl_name)=.*|suid=0)", re.M)
 _VIEW_HEADER = b"TYPE=VIEW\n"
 _REFERENCED_TABLE = re.compile(r" REFERENCES (?:`(?:[^`]|``)+`\.)?`((?:[^`]|``)+)`")
 _CASCADE = re.compile(r"`\)( ON DELETE [A-Z ]+)? ON (DELETE|UPDATE) (CASCADE|SET NULL)")
@@ -175,8 +176,8 @@ class DefinitionReader:
         if error or not rows:
             return FileContents(_single_digest(name, error))
         if kind != "table":
-            # The seventh column of a trigger is the time of its creation.
-            return FileContents(_single_digest(name, rows[0][:6]))
+            # The seventh column of a trigger is the time of its creation. Its quotes depend on the client's session.
+            return FileContents(_single_digest(name, [value.replace("`", "") for value in rows[0][:6]]))
         stamp = self._files.stamp_of(path)
         definition = rows[0][1]
         return FileContents(

@@ -9,9 +9,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-#: The server keeps all routines in one table, and all events in another. It flushes them after each change.
+#: The server keeps all routines in one table, and flushes it after each change.
 ROUTINES_FILE = "mysql/proc.MAD"
+#: It does not flush the table of events, so only Aria's log shows that an event may have changed.
 EVENTS_FILE = "mysql/event.MAD"
+_ARIA_LOGS = "aria_log.*"
 DATABASE_FILE = "db.opt"
 _SYSTEM_FOLDERS = ("mysql", "performance_schema", "sys", "lost+found")
 #: A file that changed this recently could change again without getting a new timestamp.
@@ -56,7 +58,11 @@ class SchemaFiles:
         for folder, stamp in folder_stamps.items():
             if stamp != self._folder_stamps.get(folder):
                 listings[folder] = dict(self._list(folder))
-        listings["mysql"] = {path: _stamp(f"{self._datadir}/{path}") for path in (ROUTINES_FILE, EVENTS_FILE)}
+        newest_log = max(self._datadir.glob(_ARIA_LOGS), default=self._datadir / EVENTS_FILE)
+        listings["mysql"] = {
+            ROUTINES_FILE: _stamp(f"{self._datadir}/{ROUTINES_FILE}"),
+            EVENTS_FILE: _stamp(str(newest_log)),
+        }
         self._folder_stamps = folder_stamps
         changed = set()
         for folder, files in listings.items():

@@ -152,6 +152,23 @@ def test_a_statement_that_fails_late_is_undone_on_every_member(lab, start):
     assert everywhere(lab, "SELECT id FROM undone") == "1"
 
 
+@pytest.mark.parametrize(
+    "body", ["SET NEW.n = 1", "IF NEW.id = 150 THEN SIGNAL SQLSTATE '45000'; END IF"], ids=range(2)
+)
+def test_a_streamed_statement_that_fails_after_a_trigger_aborts_its_transaction(lab, body):
+    errors = app(
+        lab,
+        "CREATE OR REPLACE TABLE streamed (id INT PRIMARY KEY, n INT)",
+        f"CREATE TRIGGER streaming BEFORE INSERT ON streamed FOR EACH ROW {body}",
+        "SET wsrep_trx_fragment_unit = 'rows', wsrep_trx_fragment_size = 50",
+        "BEGIN",
+        "INSERT INTO streamed (id) SELECT seq % 199 FROM seq_1_to_200",
+        "COMMIT",
+    )
+    assert errors[-1] == 1213
+    assert everywhere(lab, "SELECT COUNT(*) FROM streamed") == "0"
+
+
 def test_table_locks_do_not_deadlock_with_another_sessions_schema_change(lab):
     node = writer(lab)
     before = container(lab, node)

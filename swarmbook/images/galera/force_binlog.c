@@ -7,8 +7,11 @@
     the transaction's earlier statements, but their rows are still logged and replicated.
   - Without binary logs, it makes the server remove a failed statement's rows from its transaction's write set. The server would
     remove only the last 8 KiB of rows, and the other members would commit the rest.
+  - It aborts a streaming transaction if a failed statement has already replicated rows. The server does not, if the statement has
+    run a trigger or a function, and the other members would commit those rows.
   - It makes CREATE TABLE ... SELECT log the table's whole definition, in the character set that the event declares.
 */
+#include <dlfcn.h>
 #include <mysql/plugin_audit.h>
 #include "ddl_analysis.h"
 #include "session.h"
@@ -17,6 +20,7 @@ extern char wsrep_emulate_bin_log;
 extern const struct charset_info_st my_charset_utf8mb4_general_ci;
 bool thd_is_slave(const MYSQL_THD thd);
 char wsrep_thd_is_local_toi(const MYSQL_THD thd);
+void wsrep_thd_self_abort(MYSQL_THD thd);
 void create_log_cache(MYSQL_THD thd) __asm__("_ZN3THD21binlog_setup_trx_dataEv");
 bool end_statement_without_changes(MYSQL_THD thd) __asm__("_Z19trans_rollback_stmtP3THD");
 void join_log_to_statement(MYSQL_THD thd, bool also_to_transaction) __asm__("_Z29wsrep_register_binlog_handlerP3THDb");
@@ -28,8 +32,11 @@ void join_log_to_statement(MYSQL_THD thd, bool also_to_transaction) __asm__("_Z2
 /* The modes from POSTGRESQL to ANSI, with which SHOW CREATE TABLE leaves out options. */
 #define MODES_THAT_OMIT_OPTIONS ((1ULL << 19) - (1ULL << 8))
 #define SQLCOM_CREATE_TABLE 1
+#define PROVIDER "/usr/lib/galera/safe_ddl.so"
 
 static void *sql_log_bin, *options, *sql_mode, *character_set_client;
+static int (*take_streamed_flag)(void); /* see safe_ddl.c */
+static __thread int is_in_query;
 
 /* The settings of a session whose CREATE TABLE ... SELECT is running. A statement stays on one thread. */
 static __thread struct
@@ -41,12 +48,14 @@ static __thread struct
 
 static int init(void *plugin)
 {
+  void *provider = dlopen(PROVIDER, RTLD_NOW);
+  if (provider) take_streamed_flag = dlsym(provider, "take_streamed_flag");
   sql_log_bin = variable("sql_log_bin");
   /* This variable is one bit of the session's options, so its address is that of all the options. */
   options = variable("sql_log_off");
   sql_mode = variable("sql_mode");
   character_set_client = variable("character_set_client");
-  return !sql_log_bin || !options || !sql_mode || !character_set_client;
+  return !take_streamed_flag || !sql_log_bin || !options || !sql_mode || !character_set_client;
 }
 
 static void correct_options(MYSQL_THD thd)
@@ -61,6 +70,16 @@ static void correct_options(MYSQL_THD thd)
   }
 }
 
+static int needs_statement_rollback(MYSQL_THD thd)
+{
+  return wsrep_emulate_bin_log && thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN);
+}
+
+static void forget_earlier_fragments(void)
+{
+  take_streamed_flag();
+}
+
 /* Lets a rollback of the statement truncate the write set, as it does with binary logs. */
 static void allow_statement_rollback(MYSQL_THD thd)
 {
@@ -72,7 +91,8 @@ static void allow_statement_rollback(MYSQL_THD thd)
 static void on_table_lock(MYSQL_THD thd, const struct mysql_event_table *event)
 {
   if (event->read_only || !strcmp(event->database.str, "mysql")) return;
-  if (!wsrep_thd_is_local_toi(thd) && thd_sql_command(thd) != SQLCOM_CREATE_TABLE) allow_statement_rollback(thd);
+  forget_earlier_fragments();
+  if (needs_statement_rollback(thd) && !wsrep_thd_is_local_toi(thd) && thd_sql_command(thd) != SQLCOM_CREATE_TABLE) allow_statement_rollback(thd);
 }
 
 /* Under LOCK TABLES, a statement locks no table, so only its text shows that it will write. */
@@ -107,25 +127,28 @@ static void restore_settings(MYSQL_THD thd)
   saved.thd = NULL;
 }
 
-static int needs_statement_rollback(MYSQL_THD thd)
-{
-  return wsrep_emulate_bin_log && thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN);
-}
-
 /* Runs whenever a statement locks, creates, alters or drops a table. */
 static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
 {
-  if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK && needs_statement_rollback(thd)) on_table_lock(thd, event);
+  if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK) on_table_lock(thd, event);
   /* A replica's thread reports no end of its statements, and gets definitions that are already complete. */
   if (event->event_subclass == MYSQL_AUDIT_TABLE_CREATE && !thd_is_slave(thd)) prepare_definition(thd);
 }
 
-/* Runs before and after each statement. */
+/* Runs before and after each statement, also in a stored program. Only a client's successful query has a result. */
 static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *event)
 {
-  int begins = is_new_query(thd, event) || is_command(event, "Execute");
+  /* In a stored program, the statement after a condition looks like a new query. */
+  int begins = (!is_in_query && is_new_query(thd, event)) || is_command(event, "Execute");
+  int ends = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS;
+  int has_result = event->event_subclass == MYSQL_AUDIT_GENERAL_RESULT;
+  int has_failed = ends && event->general_error_code;
+  if (begins) is_in_query = 1;
+  if (has_result || has_failed) is_in_query = 0;
+  if (has_result) forget_earlier_fragments();
+  if (has_failed && take_streamed_flag()) wsrep_thd_self_abort(thd);
   if (begins && holds_table_locks(thd) && needs_statement_rollback(thd)) on_query_with_locked_tables(thd, event);
-  if (event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS && saved.thd == thd) restore_settings(thd);
+  if (ends && saved.thd == thd) restore_settings(thd);
 }
 
 static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)

@@ -26,9 +26,11 @@
 
 MYSQL_THD _current_thd(void);
 MYSQL_LEX_STRING *thd_query_string(MYSQL_THD thd);
+void forget_kill(MYSQL_THD thd) __asm__("_ZN3THD12reset_killedEv");
 
 static wsrep_provider galera;
 static __thread uint64_t last_transaction; /* the transaction whose write set this thread has begun */
+static __thread int has_streamed; /* see take_streamed_flag */
 static __thread char marker[100]; /* the file in UNCOMPARED_FOLDER for the running statement, if any */
 static int (*galera_certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback);
 
@@ -86,8 +88,14 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
     status = galera.to_execute_start(provider, connection, keys, key_count, &corrected_events, 1, flags | WSREP_FLAG_PA_UNSAFE, position);
     free(corrected.start);
   }
-  if (status != WSREP_OK) end_turn();
-  else if (c.effect != SAME_ROWS) record_if_uncompared(&c, position->seqno);
+  if (status != WSREP_OK)
+  {
+    end_turn();
+    return status;
+  }
+  if (c.effect != SAME_ROWS) record_if_uncompared(&c, position->seqno);
+  /* The other members run the change now, so it must not fail here. The server denies a KILL only from this point on. */
+  if (thd_kill_level(c.thd)) forget_kill(c.thd);
   return status;
 }
 
@@ -142,12 +150,21 @@ static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsr
   return galera.append_data(provider, handle, data, count, type, copy);
 }
 
+/* Tells force_binlog.c whether this thread has replicated a fragment of a streaming transaction since the last call. */
+int take_streamed_flag(void)
+{
+  int result = has_streamed;
+  has_streamed = 0;
+  return result;
+}
+
 /* Replicates a transaction. The server calls this function by its name if it has a callback, and otherwise calls certify. */
 int wsrep_certify_v1(wsrep_provider *provider, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback)
 {
   MYSQL_THD thd = _current_thd();
   int status;
   last_transaction = 0; /* each fragment of a streaming transaction is a write set */
+  has_streamed = !(flags & WSREP_FLAG_TRX_END);
   if (!holds_table_locks(thd) || !access(STOCK_DDL_MARKER, F_OK)) return galera_certify(provider, connection, handle, flags, position, callback);
   *position = (wsrep_position) {.seqno = -1};
   if (!take_turn(thd)) return WSREP_TRX_FAIL;

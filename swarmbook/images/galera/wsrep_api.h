@@ -4,7 +4,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { WSREP_OK = 0, WSREP_TRX_FAIL = 3, WSREP_CONN_FAIL = 6, WSREP_NOT_ALLOWED = 10, WSREP_FLAG_PA_UNSAFE = 8 };
+enum { WSREP_OK = 0, WSREP_TRX_FAIL = 3, WSREP_CONN_FAIL = 6, WSREP_NOT_ALLOWED = 10 };
+enum { WSREP_FLAG_TRX_END = 1, WSREP_FLAG_PA_UNSAFE = 8 };
 typedef struct { char *data; size_t size; } wsrep_buffer;
 typedef struct { const wsrep_buffer *parts; size_t count; } wsrep_key;
 typedef struct { char history[16]; int64_t seqno; } wsrep_position;

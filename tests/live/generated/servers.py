@@ -1,6 +1,7 @@
 """Root sessions on the reference server and on a lab's members."""
 
 import contextlib
+import json
 import socket
 import subprocess
 from dataclasses import dataclass
@@ -61,6 +62,11 @@ class Server:
         """Remove the files in the container that match a shell pattern, and return their text."""
         command = [*self.prefix, "sh", "-c", f"cat {pattern}; rm -f {pattern}"]
         return subprocess.run(command, input="", capture_output=True, text=True, check=False).stdout
+
+    def agent_schema(self):
+        """Return what a member's agent knows about its definitions."""
+        command = [*self.prefix, "curl", "-s", "-m", "30", "http://127.0.0.1:9200/"]
+        return json.loads(subprocess.check_output(command, input=b""))["schema"]
 
     def load(self, database, script):
         errors = self.run_client(database, script)

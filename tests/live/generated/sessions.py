@@ -254,4 +254,17 @@ class Batch:
         last_commit = on_writer.pop("table last_commit", None)
         if not (last_commit and last_commit.rows):
             self.fail("a commit after the batch failed")
+        self._check_for_false_alarms(members)
         return on_writer
+
+    def _check_for_false_alarms(self, members):
+        """The agents must also find the definitions equal."""
+
+        def agents_agree():
+            with ThreadPoolExecutor() as pool:
+                schemas = list(pool.map(lambda member: member.agent_schema(), members))
+            if differing := [name for schema in schemas for name in schema["differing"]]:
+                self.fail(f"the agents report that these differ: {differing}")
+            return differing or len({schema["digest"] for schema in schemas}) == 1
+
+        until(agents_agree, pause=0.5, why="the agents have different digests, but report no difference")

@@ -25,7 +25,7 @@ def files(tmp_path):
         "app/#sql-1.frm",
         "sys/v.frm",
         ROUTINES_FILE,
-        EVENTS_FILE,
+        "aria_log.00000001",
     ]
     for path in paths:
         (tmp_path / path).parent.mkdir(exist_ok=True)
@@ -40,10 +40,16 @@ def test_writing_rows_changes_no_definition(files, tmp_path):
     assert settle(files) == set()
 
 
-@pytest.mark.parametrize("path", ["app/db.opt", ROUTINES_FILE, EVENTS_FILE])
+@pytest.mark.parametrize("path", ["app/db.opt", ROUTINES_FILE])
 def test_a_file_that_is_overwritten_in_place_has_changed(files, tmp_path, path):
     (tmp_path / path).write_text("b")
     assert settle(files) == {path}
+
+
+@pytest.mark.parametrize("log", ["aria_log.00000001", "aria_log.00000002"])
+def test_events_may_have_changed_when_arias_log_has(files, tmp_path, log):
+    (tmp_path / log).write_text("b")
+    assert settle(files) == {EVENTS_FILE}
 
 
 def test_a_replaced_definition_has_changed(files, tmp_path):
