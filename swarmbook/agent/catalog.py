@@ -85,7 +85,8 @@ class Catalog:
         if contents.has_cascading_history:
             self.cascading_histories.update(contents.digests)
         for name in before.keys() | contents.digests:
-            if before.get(name) == contents.digests.get(name):
+            # An object with a file of its own may have had another definition since the last look.
+            if before.get(name) == contents.digests.get(name) and not self._reader.object_name(path):
                 continue
             objects = self._objects[bucket_of(name)]
             objects.pop(name, None)

@@ -39,6 +39,15 @@ class Bucket:
     builds_index: bool = False
 
 
+@dataclass(frozen=True)
+class Verdict:
+    """The objects of a bucket that differ, and those that seemed to when the members had reached ``position``."""
+
+    differing: frozenset[str] = frozenset()
+    suspected: frozenset[str] = frozenset()
+    position: int = -1
+
+
 def is_comparable(first: Bucket, second: Bucket) -> bool:
     """Tell whether there is a position at which the contents of both buckets are known."""
     if first.since is None or second.since is None:
@@ -68,3 +77,15 @@ def differing_objects(own: Bucket, others: Sequence[Bucket], *, equal: int, befo
         if len(confirmed) >= agreeing:
             differing.add(name)
     return frozenset(differing)
+
+
+def next_verdict(last: Verdict, own: Bucket, others: Sequence[Bucket], *, equal: int) -> Verdict:
+    """Report an object only if it still differs once all members have passed the position at which it first did.
+
+    A member misses an object that is created and dropped between two of its looks, while another member may see it.
+    """
+    found = differing_objects(own, others, equal=equal, before=last.differing)
+    positions = [bucket.until for bucket in (own, *others)]
+    if min(positions) < last.position:
+        return Verdict(found & last.differing, found & last.suspected, last.position)
+    return Verdict(found & (last.differing | last.suspected), found, max(positions))

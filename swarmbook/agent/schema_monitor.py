@@ -16,7 +16,7 @@ from typing import Any
 from swarmbook.agent import datadir, peers
 from swarmbook.agent.catalog import BUCKETS, Catalog, Snapshot
 from swarmbook.agent.client import Client, ServerError
-from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, differing_objects
+from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, Verdict, next_verdict
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, UNCOMPARED
 from swarmbook.agent.stalls import Progress
@@ -74,7 +74,7 @@ class SchemaMonitor:
         self._version = ""
         self._last_change = -math.inf
         self._last_index_build = -math.inf
-        self._differing: dict[str, frozenset[str]] = {}
+        self._verdicts: dict[str, Verdict] = {}
         self._bucket_order = deque(BUCKETS)
         self.findings = Findings()
 
@@ -118,13 +118,15 @@ class SchemaMonitor:
         if me.history != self._history:
             self._version = "".join(row[0] for row in self._server.query("SELECT VERSION();")).partition("-")[0]
             self._catalog = Catalog(self._server, DATA)
+            self._verdicts.clear()
             self._history = me.history
         if self._catalog.update(me.position) or self._builds_index:
             self._last_change = time.monotonic()
             if ["0"] in self._server.query(f"SELECT IS_FREE_LOCK('{INDEX_BUILD_LOCK}');"):
                 self._last_index_build = time.monotonic()
         self._compare(self._catalog.snapshot)
-        differing = tuple(sorted(name for names in self._differing.values() for name in names)[:_MAX_LISTED])
+        names = sorted(name for verdict in self._verdicts.values() for name in verdict.differing)
+        differing = tuple(names[:_MAX_LISTED])
         if differing != self.findings.differing:
             log(f"definitions that differ from the other members': {', '.join(differing) or 'none'}")
             self.findings = replace(self.findings, differing=differing)
@@ -137,7 +139,7 @@ class SchemaMonitor:
         if not addresses:
             return
         if all(digests[address] == snapshot.digest for address in addresses):
-            self._differing.clear()
+            self._verdicts.clear()
             return
         bodies = {
             address: peers.read_body(answer) for address, answer in peers.fetch(addresses, path="/schema").items()
@@ -159,13 +161,13 @@ class SchemaMonitor:
             own_digest = snapshot.digests.get(number)
             different = [address for address, digests in peer_digests.items() if digests.get(number) != own_digest]
             if not different:
-                self._differing.pop(number, None)
+                self._verdicts.pop(number, None)
                 continue
-            self._differing[number] = differing_objects(
+            self._verdicts[number] = next_verdict(
+                self._verdicts.get(number, Verdict()),
                 snapshot.bucket(number, builds_index=self._builds_index),
                 self._fetch_buckets(different, number),
                 equal=len(peer_digests) - len(different),
-                before=self._differing.get(number, frozenset()),
             )
             fetched += 1
             if fetched == _BUCKETS_PER_ROUND:

@@ -3,7 +3,7 @@
 import pytest
 
 from swarmbook.agent.definitions import table_digest
-from swarmbook.agent.drift import Bucket, Digest, differing_objects
+from swarmbook.agent.drift import Bucket, Digest, Verdict, differing_objects, next_verdict
 
 TABLE = "table app.t"
 OLD = Digest("old", "old")
@@ -68,3 +68,15 @@ def test_a_tables_digest_ignores_the_counter_and_can_ignore_non_unique_indexes()
     assert indexed.without_indexes == plain.without_indexes
     assert digest(r",\n  UNIQUE KEY `i` (`id`)").without_indexes != plain.without_indexes
     assert digest("", has_tablespace=False).without_indexes != plain.without_indexes
+
+
+@pytest.mark.parametrize(
+    ("later", "named"),
+    [(bucket(NEW, until=12), True), (bucket(NEW, until=7), False), (bucket(None, since=8, until=12), False)],
+    ids=["remains", "lagging", "dropped meanwhile"],
+)
+def test_a_difference_is_reported_once_all_members_have_passed_its_position(later, named):
+    own = bucket(None, until=12)
+    first = next_verdict(Verdict(), own, [bucket(NEW, until=7)], equal=0)
+    assert (first.differing, first.suspected) == (NONE, {TABLE})
+    assert next_verdict(first, own, [later], equal=0).differing == ({TABLE} if named else NONE)
