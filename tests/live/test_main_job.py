@@ -146,6 +146,7 @@ with swarmbook.open_book({lab.file()!r}) as book:
 @pytest.mark.slow
 def test_an_applications_sessions_keep_the_members_equal(lab: Lab) -> None:
     built(lab)
+    lab.book("run", "--only", "20").expect(0)
     # Batches with several connections are not repeatable, so they run in test_application_sql.py.
     assert_sessions_pass(lab, statements=500, seed=1, kinds=["alone", "reports"])
 
