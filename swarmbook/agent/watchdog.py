@@ -38,6 +38,8 @@ _TIMEOUT_S = 2.0
 _MAX_ROUND_S = 2.5
 #: Seconds that the other members get for a requested test write.
 _DISK_PROOF_WAIT_S = 0.3
+#: Seconds that a deadlocked server gets to leave the group in order.
+_MAX_LEAVE_S = 20.0
 _STATUS_QUERY = "SHOW GLOBAL STATUS LIKE 'wsrep%'; SELECT 'read_only', @@read_only;"
 _OLDEST_STATEMENTS_QUERY = "SELECT ID FROM information_schema.PROCESSLIST ORDER BY QUERY_ID;"
 
@@ -62,7 +64,7 @@ class Watchdog:
         self._positions: deque[int] = deque(maxlen=stalls.POSITION_HISTORY_S)
         self._finished_writes = 0
         self._needed_since: float | None = None
-        self._is_shutting_down = False
+        self._shutdown_began: float | None = None
         self._flow_control = FlowControl(self._server)
         self._progress = Progress(name, suspended=self._flow_control.suspended)
         self.disk = vitals.DiskCheck()
@@ -86,8 +88,8 @@ class Watchdog:
     def _check(self) -> None:
         sessions = self._observe()
         me = self._progress
-        if self._is_shutting_down:
-            self._finish_shutdown()
+        if self._shutdown_began is not None:
+            self._finish_shutdown(time.monotonic() - self._shutdown_began)
             return
         if not self._status or NO_REMEDIES_MARKER.exists():
             return
@@ -116,15 +118,16 @@ class Watchdog:
     def _end_deadlock(self) -> None:
         if stalls.must_stop_deadlocked_server(self._progress, self._peers()):
             signal_server(signal.SIGTERM)
-            self._is_shutting_down = True
+            self._shutdown_began = time.monotonic()
             log(f"this member leaves the cluster, because {stalls.DEADLOCK}")
 
-    def _finish_shutdown(self) -> None:
+    def _finish_shutdown(self, waited_s: float) -> None:
         """Kill the server once it has left the group, because its shutdown would wait for the appliers for ever."""
         # Galera removes the saved view after it has left. Killing the server earlier could cost the others their quorum.
-        if not SAVED_VIEW.exists():
+        # If it cannot leave, commits would never continue. The saved view then restores the quorum after the restart.
+        if not SAVED_VIEW.exists() or waited_s >= _MAX_LEAVE_S:
             signal_server(signal.SIGKILL)
-            self._is_shutting_down = False
+            self._shutdown_began = None
 
     def _must_leave(self) -> bool:
         peers.fetch(self._addresses(), path="/test-disk", timeout_s=peers.BRIEF_TIMEOUT_S)

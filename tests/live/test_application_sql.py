@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pymysql
 import pytest
+from pymysql.constants import CLIENT
 
 from swarmbook.agent import paths, stalls
 
@@ -47,11 +48,13 @@ def session(lab):
     def run(statement):
         try:
             cursor.execute(statement)
+            while cursor.nextset():
+                pass
         except pymysql.MySQLError as error:
             return error.args[0]
         return cursor.fetchall()
 
-    with contextlib.closing(connect(lab, NODES[0], WRITER)) as connection:
+    with contextlib.closing(connect(lab, NODES[0], WRITER, client_flag=CLIENT.MULTI_STATEMENTS)) as connection:
         connection.autocommit(True)
         cursor = connection.cursor()
         yield run
@@ -129,23 +132,28 @@ def test_a_random_default_is_refused_only_for_existing_rows(lab, form):
     assert not findings(lab, "uncompared")
 
 
+LOCKED = ["SET autocommit = 0", "LOCK TABLES undone WRITE, seq_1_to_5000 READ"]
+
+
 @pytest.mark.parametrize(
-    "start",
+    ("start", "form"),
     [
-        ["BEGIN"],
-        ["SET unique_checks = 0, foreign_key_checks = 0", "BEGIN"],
-        ["SET autocommit = 0", "LOCK TABLES undone WRITE, seq_1_to_5000 READ"],
+        (["BEGIN"], "{}"),
+        (["SET unique_checks = 0, foreign_key_checks = 0", "BEGIN"], "{}"),
+        (LOCKED, "{}"),
+        (LOCKED, "BEGIN NOT ATOMIC IF 1 THEN {}; END IF; END"),
+        (LOCKED, "DO 1; {}"),
     ],
-    ids=["transaction", "bulk insert", "locked"],
+    ids=["transaction", "bulk insert", "locked", "locked in a program", "locked later in a query"],
 )
-def test_a_statement_that_fails_late_is_undone_on_every_member(lab, start):
+def test_a_statement_that_fails_late_is_undone_on_every_member(lab, start, form):
     errors = app(
         lab,
         "CREATE OR REPLACE TABLE undone (id INT PRIMARY KEY)",
         *start,
         "INSERT INTO undone VALUES (1)",
-        "INSERT INTO undone SELECT 2 + seq % 4999 FROM seq_1_to_5000",
-        "INSERT INTO undone with a syntax error",
+        form.format("INSERT INTO undone SELECT 2 + seq % 4999 FROM seq_1_to_5000"),
+        form.format("INSERT INTO undone with a syntax error"),
         "COMMIT",
     )
     assert errors == [1062, 1064]
@@ -167,6 +175,40 @@ def test_a_streamed_statement_that_fails_after_a_trigger_aborts_its_transaction(
     )
     assert errors[-1] == 1213
     assert everywhere(lab, "SELECT COUNT(*) FROM streamed") == "0"
+
+
+def test_replace_checks_the_foreign_key_of_a_versioned_table(lab):
+    errors = app(
+        lab,
+        "CREATE TABLE owners (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_2",
+        "CREATE TABLE owned (id INT PRIMARY KEY, owner INT REFERENCES owners (id)) WITH SYSTEM VERSIONING",
+        "INSERT INTO owned VALUES (1, 1)",
+        "REPLACE INTO owned VALUES (1, 2)",
+        "REPLACE INTO owned VALUES (1, 9)",
+    )
+    assert errors == [1452]
+    assert everywhere(lab, "SELECT owner FROM owned FOR SYSTEM_TIME ALL ORDER BY row_start").split() == ["1", "2"]
+
+
+def test_a_write_conflicts_with_a_change_to_a_table_that_its_trigger_only_opens(lab):
+    before = [container(lab, node) for node in NODES]
+    assert not app(
+        lab,
+        "CREATE TABLE counted (id INT PRIMARY KEY, n INT) SELECT 1 AS id, 0 AS n",
+        "CREATE TABLE journal (id INT PRIMARY KEY)",
+        "CREATE TABLE next_journal (id VARCHAR(9) PRIMARY KEY)",
+        "CREATE TRIGGER note AFTER UPDATE ON counted FOR EACH ROW INSERT INTO journal SELECT 1 FROM DUAL WHERE NEW.n < 0",
+    )
+    swap = "RENAME TABLE journal TO swap, next_journal TO journal, swap TO next_journal"
+    results = []
+    with session(lab) as run, ThreadPoolExecutor() as pool:
+        swaps = pool.submit(app, lab, *[swap] * 300)
+        while not swaps.done():
+            results.append(run("UPDATE counted SET n = n + 1"))
+    assert swaps.result() == []
+    assert set(results) == {(), 1213}
+    assert everywhere(lab, "SELECT n FROM counted") == str(results.count(()))
+    assert [container(lab, node) for node in NODES] == before
 
 
 def test_table_locks_do_not_deadlock_with_another_sessions_schema_change(lab):

@@ -67,12 +67,12 @@ def writer(lab: Lab) -> str:
     return str(until(settled, pause=1, why=lambda: str({node: agent_status(lab, node) for node in NODES})))
 
 
-def connect(lab: Lab, node: str, port: int) -> Any:
+def connect(lab: Lab, node: str, port: int, **options: Any) -> Any:
     """Connect to a node's port as the application, with its password and the database's CA."""
     context = ssl.create_default_context(cafile=str(lab.ca("database")))
     return pymysql.connect(
         host="localhost", port=int(lab.address_of(node, port).rpartition(":")[2]), user="app", password=lab.secret("galera-password"),
-        database="app", ssl=context, connect_timeout=30, read_timeout=30, write_timeout=30,
+        database="app", ssl=context, connect_timeout=30, read_timeout=30, write_timeout=30, **options,
     )  # fmt: skip
 
 

@@ -10,11 +10,14 @@
   - It aborts a streaming transaction if a failed statement has already replicated rows. The server does not, if the statement has
     run a trigger or a function, and the other members would commit those rows.
   - It makes CREATE TABLE ... SELECT log the table's whole definition, in the character set that the event declares.
+  - It makes REPLACE check the foreign keys of a system-versioned table, as the other members do.
 */
 #include <dlfcn.h>
+#include <pthread.h>
 #include <mysql/plugin_audit.h>
 #include "ddl_analysis.h"
 #include "session.h"
+#include "versioned_replace.h"
 
 extern char wsrep_emulate_bin_log;
 extern const struct charset_info_st my_charset_utf8mb4_general_ci;
@@ -95,14 +98,23 @@ static void on_table_lock(MYSQL_THD thd, const struct mysql_event_table *event)
   if (needs_statement_rollback(thd) && !wsrep_thd_is_local_toi(thd) && thd_sql_command(thd) != SQLCOM_CREATE_TABLE) allow_statement_rollback(thd);
 }
 
+static void allow_rollback_if_it_writes(MYSQL_THD thd, char *text, size_t length)
+{
+  query q = query_ending_at(thd, text + length);
+  if (IS_ANY(read_statement(&q, text).verb, "INSERT", "REPLACE", "UPDATE", "DELETE", "LOAD")) allow_statement_rollback(thd);
+}
+
 /* Under LOCK TABLES, a statement locks no table, so only its text shows that it will write. */
-static void on_query_with_locked_tables(MYSQL_THD thd, const struct mysql_event_general *event)
+static void on_event_with_locked_tables(MYSQL_THD thd, const struct mysql_event_general *event, int begins)
 {
   char *text = (char *) event->general_query;
-  query q = query_ending_at(thd, text + event->general_query_length);
+  size_t length = event->general_query_length;
+  int has_succeeded = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS && !event->general_error_code;
   /* After a syntax error, the log is still joined to the last statement. A COMMIT would then crash the server. */
-  end_statement_without_changes(thd);
-  if (IS_ANY(read_statement(&q, text).verb, "INSERT", "REPLACE", "UPDATE", "DELETE", "LOAD")) allow_statement_rollback(thd);
+  if (begins) end_statement_without_changes(thd);
+  if (begins || is_command(event, "Query")) allow_rollback_if_it_writes(thd, text, length);
+  /* The server does not announce a query's later statements. They follow the statement that has ended. */
+  if (has_succeeded && length && text[length] == ';') allow_rollback_if_it_writes(thd, text + length + 1, strlen(text + length + 1));
 }
 
 /* The statement has been parsed, and the server is about to log the output of SHOW CREATE TABLE. */
@@ -147,13 +159,15 @@ static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *ev
   if (has_result || has_failed) is_in_query = 0;
   if (has_result) forget_earlier_fragments();
   if (has_failed && take_streamed_flag()) wsrep_thd_self_abort(thd);
-  if (begins && holds_table_locks(thd) && needs_statement_rollback(thd)) on_query_with_locked_tables(thd, event);
+  if (holds_table_locks(thd) && needs_statement_rollback(thd)) on_event_with_locked_tables(thd, event, begins);
   if (ends && saved.thd == thd) restore_settings(thd);
 }
 
 static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)
 {
+  static pthread_once_t first_event = PTHREAD_ONCE_INIT;
   if (!thd || !wsrep_on(thd) || wsrep_thd_is_applying(thd)) return;
+  pthread_once(&first_event, correct_versioned_replace);
   correct_options(thd);
   if (event_class == MYSQL_AUDIT_TABLE_CLASS) on_table_event(thd, event);
   else on_general_event(thd, event);

@@ -8,6 +8,7 @@
   - The statement carries the settings of its session, and the clauses that the server loses when it rewrites a statement.
   - A statement that fails on all members with the same error evicts none of them.
   - A transaction carries the settings with which the other members compute its generated columns.
+  - A transaction conflicts with a concurrent change to any table that its events name.
   - A statement that would leave the members different is refused.
   - A statement that may have given them different rows is recorded, until the members have been compared.
 */
@@ -18,6 +19,7 @@
 #include "ddl_corrections.h"
 #include "ddl_refusals.h"
 #include "row_settings.h"
+#include "table_maps.h"
 #include "turns.h"
 
 /* These paths are also in swarmbook/agent/paths.py. */
@@ -30,6 +32,7 @@ void forget_kill(MYSQL_THD thd) __asm__("_ZN3THD12reset_killedEv");
 
 static wsrep_provider galera;
 static __thread uint64_t last_transaction; /* the transaction whose write set this thread has begun */
+static __thread event_reader reader; /* reads that write set */
 static __thread int has_streamed; /* see take_streamed_flag */
 static __thread char marker[100]; /* the file in UNCOMPARED_FOLDER for the running statement, if any */
 static int (*galera_certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback);
@@ -134,20 +137,32 @@ static int leave_commit_order(wsrep_provider *provider, const void *handle, cons
   return galera.commit_order_leave(provider, handle, position, vote_of(conditions));
 }
 
+/* Adds the key that Galera would add for a row of each table that a part of the events names. */
+static int append_table_keys(wsrep_provider *provider, wsrep_handle *handle, wsrep_buffer part)
+{
+  wsrep_buffer names[2];
+  int status = WSREP_OK;
+  while (status == WSREP_OK && read_table_map(&reader, &part, names))
+    status = galera.append_key(provider, handle, &(wsrep_key) {names, 2}, 1, WSREP_KEY_REFERENCE, true);
+  return status;
+}
+
 /* Adds a part of a transaction's events to its write set. */
 static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsrep_buffer *data, size_t count, int type, bool copy)
 {
   MYSQL_THD thd = _current_thd();
   int is_first_part = handle->transaction != last_transaction;
+  int status = WSREP_OK;
   last_transaction = handle->transaction;
+  if (is_first_part) reader.bytes_read = 0;
   if (is_first_part && thd && has_own_row_settings(thd))
   {
     token event = row_settings_event(thd);
-    int status = event.start ? galera.append_data(provider, handle, &(wsrep_buffer) {event.start, length_of(event)}, 1, type, true) : WSREP_CONN_FAIL;
+    status = event.start ? galera.append_data(provider, handle, &(wsrep_buffer) {event.start, length_of(event)}, 1, type, true) : WSREP_CONN_FAIL;
     free(event.start);
-    if (status != WSREP_OK) return status;
   }
-  return galera.append_data(provider, handle, data, count, type, copy);
+  for (size_t i = 0; i < count && status == WSREP_OK; i++) status = append_table_keys(provider, handle, data[i]);
+  return status == WSREP_OK ? galera.append_data(provider, handle, data, count, type, copy) : status;
 }
 
 /* Tells force_binlog.c whether this thread has replicated a fragment of a streaming transaction since the last call. */

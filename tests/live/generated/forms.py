@@ -207,7 +207,7 @@ _REPORTS = {
         ["BEGIN", "<write>", "SAVEPOINT b", "INSERT INTO <t> (id) VALUES (90), (1), (90)", "<write>", "ROLLBACK TO b", "COMMIT"],
         # A statement that fails after more rows than one event of the binary log holds.
         ["BEGIN", "<write>", "<late_failure>", "<write>", "COMMIT"],
-        ["SET autocommit = 0", "LOCK TABLES t7 WRITE, seq_1_to_2000 READ", "<late_failure>", "COMMIT", "UNLOCK TABLES", "SET autocommit = 1"],
+        ["SET autocommit = 0", "LOCK TABLES t7 WRITE, seq_1_to_2000 READ", "<locked_failure>", "COMMIT", "UNLOCK TABLES", "SET autocommit = 1"],
         # A stored column that depends on the session, which appliers compute again.
         ["ALTER TABLE t7 ADD IF NOT EXISTS e DECIMAL(30, 12) AS (HOUR(ts) + n / 7) STORED", "UPDATE t7 SET n = n + 1 WHERE id < 9"],
         # A bulk insert into an empty table, as a dump makes it.
@@ -232,6 +232,9 @@ _REPORTS = {
         "TRUNCATE t3",
     ],
     "late_failure": ["INSERT INTO t7 (id, n) SELECT 5000 + seq % 1999, seq FROM seq_1_to_2000"],
+    "locked_failure": [
+        "<late_failure>", "DO 1; <late_failure>", "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR 1062 DO 1; <late_failure>; END",
+    ],
     "parent_write": ["INSERT INTO t1 (id) VALUES (1<i><i>)", "REPLACE INTO t1 (id) VALUES (2<i>)", "UPDATE t1 SET n = n + 1"],
     # 32 hexadecimal digits are also a UUID.
     "key": ["IF((SELECT DATA_TYPE = 'inet6' <key_column>), '::<i>', MD5(<i>))"],

@@ -43,6 +43,7 @@ _CLIENT_OPTIONS = {
 _REFUSALS = (1180, 1235)
 #: The columns whose values differ from a standalone server's: random values, and AUTO_INCREMENT values.
 _UNREPEATABLE_COLUMNS = frozenset({"random", "serial"})
+_MISSING_PARENT = 1452
 _UNCOMPARED_FILES = "/var/lib/galera/uncompared/*"
 #: A session that is aborted while it opens a table can leave that table's triggers unreadable. If a schema change then
 #: fails for that reason, only its member fails, and is evicted: see docs/divergence.md.
@@ -179,6 +180,7 @@ class Batch:
     def run_alone(self, members, reference, reference_login):
         self._create_database(members[0])
         self._create_database(reference)
+        is_comparable = True
         with self._connect(self._login) as cluster, self._connect(reference_login) as standalone:
             statements = [*self._generator.start(), *self._generator.session(BATCH_SIZE)]
             for number, statement in enumerate(statements):
@@ -189,12 +191,24 @@ class Batch:
                 actual = self._run(cluster, statement)
                 # A refused schema change still commits the open transaction.
                 expected = run_statement(standalone, "COMMIT" if actual.error == 1180 else statement)
+                if (actual.error, expected.error) == (_MISSING_PARENT, 0) and self._is_versioned_replace(statement):
+                    self._report.add_refusal(
+                        "the cluster", "REPLACE with a missing parent, which 11.8 accepts", statement
+                    )
+                    is_comparable = False
+                    break
                 if actual.error != expected.error and actual.error not in _REFUSALS:
                     self.fail(f"{actual} instead of {expected} at: {statement}")
                     return
         objects = self._compare_members(members)
+        if not is_comparable:
+            return
         for name, difference in differences(read_objects(reference, DATABASE), objects, _UNREPEATABLE_COLUMNS):
             self.fail(f"{name} differs from the standalone server's: {difference}")
+
+    def _is_versioned_replace(self, statement):
+        """A standalone server does not check the foreign keys of such a statement: see docs/mariadb.md."""
+        return "REPLACE" in statement and any("SYSTEM VERSIONING" in line for line in self._log)
 
     def run_together(self, members):
         self._create_database(members[0])
