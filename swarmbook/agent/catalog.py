@@ -13,9 +13,11 @@ from swarmbook.agent.schema_files import SchemaFiles
 
 BUCKETS = tuple(f"{number:02x}" for number in range(256))
 #: The read waits until this member has applied every change that it has begun, which includes those that it has just seen.
+#: With the client's wsrep_dirty_reads setting, the server would not wait.
 _POSITION_QUERY = (
-    "SET STATEMENT wsrep_sync_wait = 1 FOR SELECT 'at', VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS "
-    "WHERE VARIABLE_NAME = 'WSREP_LAST_COMMITTED';"
+    "SET SESSION wsrep_dirty_reads = OFF, wsrep_sync_wait = 1;",
+    "SELECT 'at', VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'WSREP_LAST_COMMITTED';",
+    "SET SESSION wsrep_dirty_reads = ON, wsrep_sync_wait = 0;",
 )
 #: Longer than Galera's limit for that wait, so that no session is left behind.
 _POSITION_TIMEOUT_S = 35.0
@@ -96,7 +98,7 @@ class Catalog:
         self._unread.discard(path)
 
     def _publish(self, incomplete: set[str], *, until: int) -> None:
-        rows = self._server.query(_POSITION_QUERY, timeout_s=_POSITION_TIMEOUT_S)
+        rows = self._server.query(*_POSITION_QUERY, timeout_s=_POSITION_TIMEOUT_S)
         since = next((int(row[1]) for row in rows if row[0] == "at"), None)
         buckets = dict(self.snapshot.buckets)
         digests = dict(self.snapshot.digests)

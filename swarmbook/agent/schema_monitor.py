@@ -13,13 +13,14 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from swarmbook.agent import datadir, peers
+from swarmbook.agent import peers
 from swarmbook.agent.catalog import BUCKETS, Catalog, Snapshot
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, Verdict, next_verdict
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, UNCOMPARED
 from swarmbook.agent.stalls import Progress
+from swarmbook.agent.uncompared import Markers
 
 #: Seconds after a build in which the last member may not have read its new index yet.
 _INDEX_BUILD_MARGIN_S = 10.0
@@ -51,10 +52,6 @@ def _read_bucket(body: Mapping[str, Any]) -> Bucket | None:
     return None
 
 
-def _uncompared_tables() -> list[str]:
-    return sorted({name for file in UNCOMPARED.glob("*") for name in datadir.read(file).splitlines()})
-
-
 class SchemaMonitor:
     """Compares the members' definitions. Any thread may use ``findings``, ``summary`` and ``answer``.
 
@@ -70,6 +67,8 @@ class SchemaMonitor:
         self._peer_summaries = peer_summaries
         self._server = Client()
         self._catalog = Catalog(self._server, DATA)
+        self._markers = Markers(UNCOMPARED)
+        self._shared_markers: dict[str, str] = {}
         self._history = ""
         self._version = ""
         self._last_change = -math.inf
@@ -89,10 +88,11 @@ class SchemaMonitor:
                 self._server.disconnect()
             time.sleep(_BUSY_INTERVAL_S if self._last_change >= started else _IDLE_INTERVAL_S)
 
-    def summary(self) -> dict[str, str]:
-        """Return a digest of all definitions. Only members with the same ``scope`` can be compared."""
+    def summary(self) -> dict[str, Any]:
+        """Return a digest of all definitions, and the markers. Only members with the same ``scope`` can be compared."""
         # Another version of the server may print the same definition differently.
-        return {"scope": f"{self._history} {self._version}", "digest": self._catalog.snapshot.digest}
+        scope = f"{self._history} {self._version}"
+        return {"scope": scope, "digest": self._catalog.snapshot.digest, "markers": self._shared_markers}
 
     def answer(self, number: str) -> dict[str, Any]:
         """Return one bucket for another member, or the digests of all buckets if ``number`` is empty."""
@@ -113,8 +113,7 @@ class SchemaMonitor:
         if me.size == 1:
             self.findings = Findings()
             return
-        histories = [f"the history of {table}" for table in sorted(self._catalog.cascading_histories)]
-        self.findings = replace(self.findings, uncompared=(*_uncompared_tables(), *histories)[:_MAX_LISTED])
+        self._find_uncompared(me.position)
         if me.history != self._history:
             self._version = "".join(row[0] for row in self._server.query("SELECT VERSION();")).partition("-")[0]
             self._catalog = Catalog(self._server, DATA)
@@ -130,6 +129,13 @@ class SchemaMonitor:
         if differing != self.findings.differing:
             log(f"definitions that differ from the other members': {', '.join(differing) or 'none'}")
             self.findings = replace(self.findings, differing=differing)
+
+    def _find_uncompared(self, position: int) -> None:
+        self._markers.copy(peer.get("markers") for peer in self._peer_summaries().values())
+        self._shared_markers = self._markers.to_share(position)
+        tables = sorted({table for text in self._markers.read().values() for table in text.splitlines()})
+        histories = [f"the history of {table}" for table in sorted(self._catalog.cascading_histories)]
+        self.findings = replace(self.findings, uncompared=(*tables, *histories)[:_MAX_LISTED])
 
     def _compare(self, snapshot: Snapshot) -> None:
         scope = self.summary()["scope"]

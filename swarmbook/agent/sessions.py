@@ -27,6 +27,7 @@ _QUEUE_STATES = (_COMMIT_ORDER_STATE, "Freeing items", "Waiting to execute in is
 _COMMITTING = re.compile(r"commit|query end|binlog|certification|flow control|isolation| DDL|free space", re.I)
 #: A statement that waits for its first lock has no state that shows whether it reads or writes.
 _READ = re.compile(r"([\s(]|/\*[^!][^*]*\*/)*(SELECT|SHOW|WITH|LOCK|FLUSH|BACKUP)\b", re.I)
+_LOCK_TABLES = re.compile(r"(\s|/\*[^!][^*]*\*/)*LOCK\b", re.I)
 
 
 @dataclass(frozen=True)
@@ -94,11 +95,16 @@ class Session:
         return self.changes_schema and self.state not in _SCHEMA_CHANGE_WAITS
 
     @property
+    def holds_database_lock(self) -> bool:
+        """Whether this session has begun a schema change. LOCK TABLES ... WRITE takes the same lock."""
+        return _DATABASE_LOCK in self.locks and not _LOCK_TABLES.match(self.statement)
+
+    @property
     def is_waiting_change(self) -> bool:
         """Whether this is an applier or a client's schema change that waits for a lock."""
         if self.is_applier:
             return self.waits_for_lock
-        return _DATABASE_LOCK in self.locks and self.state in (*_SCHEMA_CHANGE_WAITS, _FLUSH_WAIT)
+        return self.holds_database_lock and self.state in (*_SCHEMA_CHANGE_WAITS, _FLUSH_WAIT)
 
     @property
     def applies_rows(self) -> bool:
@@ -195,7 +201,7 @@ def schema_change_blockers(sessions: Sequence[Session]) -> list[Session]:
     if any(session.runs_schema_change for session in sessions):
         return []
     clients = [session for session in sessions if session.is_client]
-    waits = {session.state for session in sessions if not session.is_applier and _DATABASE_LOCK in session.locks}
+    waits = {session.state for session in sessions if not session.is_applier and session.holds_database_lock}
     if _FLUSH_WAIT in waits:
         # After ANALYZE TABLE, the change waits until every session has closed the table. Those behind it never do.
         return [session for session in clients if session.state == _COMMIT_ORDER_STATE]

@@ -190,6 +190,19 @@ def test_replace_checks_the_foreign_key_of_a_versioned_table(lab):
     assert everywhere(lab, "SELECT owner FROM owned FOR SYSTEM_TIME ALL ORDER BY row_start").split() == ["1", "2"]
 
 
+def write_during(lab, changes, write):
+    """Repeat a write while schema changes run, and return its results. Some must be aborted, and none fail otherwise."""
+    results = []
+    with session(lab) as run, ThreadPoolExecutor() as pool:
+        errors = pool.submit(app, lab, *changes)
+        while not errors.done():
+            results.append(run(write))
+        results.append(run(write))
+    assert errors.result() == []
+    assert set(results) == {(), 1213}
+    return results
+
+
 def test_a_write_conflicts_with_a_change_to_a_table_that_its_trigger_only_opens(lab):
     before = [container(lab, node) for node in NODES]
     assert not app(
@@ -200,15 +213,60 @@ def test_a_write_conflicts_with_a_change_to_a_table_that_its_trigger_only_opens(
         "CREATE TRIGGER note AFTER UPDATE ON counted FOR EACH ROW INSERT INTO journal SELECT 1 FROM DUAL WHERE NEW.n < 0",
     )
     swap = "RENAME TABLE journal TO swap, next_journal TO journal, swap TO next_journal"
-    results = []
-    with session(lab) as run, ThreadPoolExecutor() as pool:
-        swaps = pool.submit(app, lab, *[swap] * 300)
-        while not swaps.done():
-            results.append(run("UPDATE counted SET n = n + 1"))
-    assert swaps.result() == []
-    assert set(results) == {(), 1213}
+    results = write_during(lab, [swap] * 300, "UPDATE counted SET n = n + 1")
     assert everywhere(lab, "SELECT n FROM counted") == str(results.count(()))
     assert [container(lab, node) for node in NODES] == before
+
+
+def test_a_schema_change_leaves_no_damaged_trigger_in_the_sessions_that_it_aborts(lab):
+    before = [container(lab, node) for node in NODES]
+    # A long trigger takes long to parse.
+    body = f"UPDATE fed SET n = NEW.n WHERE id IN {tuple(range(3000))}"
+    assert not app(
+        lab,
+        "CREATE TABLE feeding (id INT PRIMARY KEY, n INT) SELECT 1 AS id, 0 AS n",
+        "CREATE TABLE fed (id INT PRIMARY KEY, n INT)",
+        f"CREATE TRIGGER feed AFTER UPDATE ON feeding FOR EACH ROW {body}",
+    )
+    changes = [
+        "ALTER TABLE fed COMMENT 'a'",
+        "ALTER TABLE fed COMMENT 'b'",
+        "ALTER TABLE feeding COMMENT 'a'",
+        "CREATE OR REPLACE TRIGGER idle BEFORE INSERT ON feeding FOR EACH ROW DO 1",
+    ]
+    results = write_during(lab, changes * 50, "UPDATE feeding SET n = n + 1")
+    assert everywhere(lab, "SELECT n FROM feeding") == str(results.count(()))
+    assert [container(lab, node) for node in NODES] == before
+
+
+def test_a_statement_after_a_condition_is_the_same_on_every_member(lab):
+    create = "CREATE TABLE fixed (id INT PRIMARY KEY) ROW_FORMAT=FIXED"
+    assert app(lab, f"BEGIN NOT ATOMIC IF 1 THEN {create}; END IF; END") == [1005]
+    assert everywhere(lab, "SHOW TABLES LIKE 'fixed'") == ""
+
+
+def test_altering_another_accounts_view_makes_it_the_applications(lab):
+    root(lab, writer(lab), "CREATE SQL SECURITY INVOKER VIEW roots AS SELECT 1 AS n")
+    assert not app(lab, "ALTER VIEW roots AS SELECT 2 AS n")
+    query = "SELECT n, DEFINER, SECURITY_TYPE FROM roots, information_schema.VIEWS WHERE TABLE_NAME = 'roots'"
+    assert everywhere(lab, query).split() == ["2", "app@%", "INVOKER"]
+
+
+def test_settings_that_only_the_writer_has_reach_the_other_members(lab):
+    node = writer(lab)
+    root(lab, node, "SET GLOBAL time_zone = '+08:00', GLOBAL innodb_strict_mode = OFF")
+    try:
+        errors = app(
+            lab,
+            "CREATE TABLE hours (id INT PRIMARY KEY, at TIMESTAMP, hour INT AS (HOUR(at)) STORED) "
+            "ROW_FORMAT=DYNAMIC KEY_BLOCK_SIZE=4",
+            "INSERT INTO hours (id, at) VALUES (1, '2026-01-01 03:00:00')",
+        )
+    finally:
+        root(lab, node, "SET GLOBAL time_zone = DEFAULT, GLOBAL innodb_strict_mode = DEFAULT")
+    assert not errors
+    assert everywhere(lab, "SELECT hour FROM hours") == "3"
+    assert not app(lab, "DROP TABLE hours")
 
 
 def test_table_locks_do_not_deadlock_with_another_sessions_schema_change(lab):
@@ -256,11 +314,10 @@ def test_a_definition_that_differs_is_reported_until_it_is_repaired(lab):
 
 
 def test_rows_that_may_differ_are_reported_until_they_are_compared(lab):
-    node = writer(lab)
     assert not app(
         lab, "CREATE TABLE keyless SELECT seq AS n FROM seq_1_to_3", "ALTER TABLE keyless ADD id SERIAL PRIMARY KEY"
     )
-    until(lambda: findings(lab, "uncompared") == {node: ["app.keyless"]})
+    until(lambda: findings(lab, "uncompared") == dict.fromkeys(NODES, ["app.keyless"]))
     lab.book("status").expect(1, "app.keyless")
     lab.book("verify").expect(0)
     assert findings(lab, "uncompared")
@@ -294,6 +351,23 @@ def test_a_lagging_member_and_an_online_index_are_no_alarm(lab):
         lock.exception()
     writer(lab)
     lab.book("alter", "CREATE INDEX online ON indexed (n)", "--max-pause", "0").expect(0)
+    until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
+    assert count_alarms(lab) == before
+
+
+def test_a_member_in_the_middle_of_a_schema_change_is_no_alarm(lab):
+    before = count_alarms(lab)
+    node = readers(lab)[0]
+    create = "EXECUTE IMMEDIATE CONCAT('CREATE TABLE many.t', i, ' (id INT PRIMARY KEY)')"
+    root(lab, writer(lab), "CREATE DATABASE many; GRANT ALL ON many.* TO app")
+    assert not app(lab, f"BEGIN NOT ATOMIC FOR i IN 1..1000 DO {create}; END FOR; END")
+    until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
+    with ThreadPoolExecutor() as pool:
+        lock = pool.submit(root, lab, node, "LOCK TABLES many.t1 READ; DO SLEEP(20)")
+        until(lambda: root(lab, node, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"))
+        root(lab, writer(lab), "DROP DATABASE many")
+        lock.exception()
+    assert everywhere(lab, "SHOW DATABASES LIKE 'many'") == ""
     until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
     assert count_alarms(lab) == before
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection
 
 from swarmbook.agent.paths import UNCOMPARED
 from swarmbook.book.book import Book
@@ -28,17 +28,15 @@ def markers_probe(folder: str) -> Probe[tuple[tuple[int, str], ...]]:
     return Probe(sh(_LIST_SCRIPT, folder=folder), read)
 
 
-def find_markers(book: Book, tables: Collection[str]) -> dict[str, list[int]]:
-    """Return each member's files for some tables, named as ``database.table``. Without tables, return all files."""
+def find_markers(book: Book, tables: Collection[str]) -> set[int]:
+    """Return the members' files for some tables, named as ``database.table``. Without tables, return all files."""
     probe = markers_probe(_folder(book))
     by_node = book.fleet.each(lambda host: host.ask(probe, quiet=True), book.params.members())
-    return {
-        node: [file for file, table in markers if not tables or table in tables] for node, markers in by_node.items()
-    }
+    return {file for markers in by_node.values() for file, table in markers if not tables or table in tables}
 
 
-def remove_markers(book: Book, markers: Mapping[str, Sequence[int]]) -> None:
-    """Remove the files that :func:`find_markers` returned before a comparison. A newer file stays."""
-    for node, files in markers.items():
-        for file in files:
-            book.fleet[node].run(sh("rm -f @{path}", path=f"{_folder(book)}/{file}"))
+def remove_markers(book: Book, markers: Collection[int]) -> None:
+    """Remove the files that :func:`find_markers` returned before a comparison, and their copies. A newer file stays."""
+    if markers:
+        command = sh("rm -f @{paths}", paths=[f"{_folder(book)}/{file}" for file in sorted(markers)])
+        book.fleet.each(lambda host: host.run(command), book.params.members())

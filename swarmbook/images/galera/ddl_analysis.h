@@ -138,23 +138,43 @@ static inline token column_name(const query *q, token keyword)
 typedef struct
 {
   int (*has_column)(void *table, token name);
-  int (*has_counter)(void *table); /* an AUTO_INCREMENT column, whose next value differs between members */
+  /* Tells whether a column other than `except` is AUTO_INCREMENT. Its next value differs between members. */
+  int (*has_counter)(void *table, token except);
   void *table;
   int has_insert_id; /* the session has chosen its next AUTO_INCREMENT value */
 } altered_table;
 
 /* SERIAL is also a valid name. The type follows the column's name, or stands in SERIAL DEFAULT VALUE. */
-static inline int is_serial_type(const query *q, token column, token serial)
+static inline int is_serial_type(const query *q, token column, token last, token serial)
 {
   token following = after(q, serial);
-  if (is(following, "DEFAULT")) return is(after(q, following), "VALUE");
-  return serial.start > column.start && !IS_ANY(column, "INDEX", "KEY", "UNIQUE", "CONSTRAINT") && !IS_ANY(following, "(", ".");
+  if (is(following, "DEFAULT") && is(after(q, following), "VALUE")) return 1;
+  return unquoted(last).start == column.start && !IS_ANY(last, "INDEX", "KEY", "UNIQUE", "CONSTRAINT") && !is(following, "(");
 }
 
-static inline row_effect effect_of_numbering(const altered_table *table, int is_new_column)
+static inline int is_same_name(token a, token b)
+{
+  return a.end - a.start == b.end - b.start && !strncasecmp(a.start, b.start, a.end - a.start);
+}
+
+/* Returns the name after `name`, with any quotes removed from both. */
+static inline token name_after(const query *q, token name)
+{
+  return unquoted(next(q, name.end + is_quote(name.start[-1])));
+}
+
+/* Tells whether a clause may remove a column's name. CHANGE can also repeat the name. */
+static inline int removes_name(const query *q, token keyword)
+{
+  token name = column_name(q, keyword);
+  if (is(keyword, "CHANGE")) return is_empty(name) || !is_same_name(name, name_after(q, name));
+  return is(keyword, "DROP") || is(keyword, "RENAME");
+}
+
+static inline row_effect effect_of_numbering(const altered_table *table, int is_new_column, token dropped_column)
 {
   if (table->has_insert_id) return DIFFERENT_ROWS;
-  return is_new_column && table->has_counter(table->table) ? UNKNOWN_ROWS : DEPENDS_ON_ROW_ORDER;
+  return is_new_column && table->has_counter(table->table, dropped_column) ? UNKNOWN_ROWS : DEPENDS_ON_ROW_ORDER;
 }
 
 /* Classifies an ALTER TABLE statement. Only a new column fills the existing rows with its default. */
@@ -165,13 +185,14 @@ static inline row_effect effect_on_rows(const query *q, const statement *s, cons
   row_effect on_existing_columns = SAME_ROWS; /* counts only if the statement replaces a column */
   int adds = 0, removes = 0, in_list = 0, in_default = 0, is_new = -1;
   long depth = 0;
-  token column = s->object, last = s->object;
+  token column = s->object, typed_name = s->object, last = s->object, dropped = {q->end, q->end};
   for (token t = after(q, last); !is_empty(t); last = t, t = after(q, t))
   {
     row_effect found = SAME_ROWS;
     int is_keyword = !depth && !is(last, ".");
     depth += is(t, "(") - is(t, ")");
-    removes |= is_keyword && IS_ANY(t, "DROP", "CHANGE", "RENAME");
+    removes |= is_keyword && IS_ANY(t, "DROP", "CHANGE", "RENAME") && removes_name(q, t);
+    if (is_keyword && is(t, "DROP") && !IS_ANY(after(q, t), "PRIMARY", "INDEX", "KEY", "FOREIGN", "CONSTRAINT")) dropped = column_name(q, t);
     if (is_keyword && clause == OTHER && IS_ANY(t, "ADD", "ALTER", "CHANGE", "MODIFY"))
     {
       token first = is(after(q, t), "COLUMN") ? after(q, after(q, t)) : after(q, t);
@@ -180,14 +201,19 @@ static inline row_effect effect_on_rows(const query *q, const statement *s, cons
       while (IS_ANY(first, "IF", "NOT", "EXISTS")) first = after(q, first);
       in_list = is(first, "(");
       column = column_name(q, t);
+      typed_name = is(t, "CHANGE") && !is_empty(column) ? name_after(q, column) : column;
       is_new = -1;
     }
     else if (is(t, ",") && !depth) clause = OTHER, in_default = 0;
-    else if (is(t, ",") && depth == 1 && in_list) column = column_name(q, t), is_new = -1, in_default = 0;
+    else if (is(t, ",") && depth == 1 && in_list) column = typed_name = column_name(q, t), is_new = -1, in_default = 0;
     else if (clause == OTHER) continue;
     else if (IS_ANY(t, "REFERENCES", "CHECK", "AFTER", "PARTITION")) in_default = 0;
-    else if (is(t, "AUTO_INCREMENT") || (is(t, "SERIAL") && is_serial_type(q, column, t)))
-      effect = worse(effect, effect_of_numbering(table, clause != EDIT));
+    else if (is(t, "AUTO_INCREMENT") || (is(t, "SERIAL") && is_serial_type(q, typed_name, last, t)))
+    {
+      row_effect numbering = effect_of_numbering(table, clause != EDIT, dropped);
+      if (clause == ADD_IF_MISSING && table->has_column(table->table, column)) on_existing_columns = worse(on_existing_columns, numbering);
+      else effect = worse(effect, numbering);
+    }
     else if (is(t, "DEFAULT")) in_default = 1;
     else if (in_default) found = effect_of_token(q, last, t);
     if (found == SAME_ROWS) continue;

@@ -24,24 +24,24 @@ typedef struct
 typedef enum { INTEGER, KEYWORDS, TEXT } value_kind;
 
 /* A server that lacks one of these variables skips it. */
-static const struct { const char *name; value_kind kind; } replicated_settings[] = {
+static const struct { const char *name; value_kind kind; const char *stock_value; } replicated_settings[] = {
   /* These change the definition, or decide whether the statement fails. */
-  {"alter_algorithm", KEYWORDS},
-  {"innodb_compression_default", INTEGER},
-  {"innodb_default_encryption_key_id", INTEGER},
-  {"innodb_ft_enable_stopword", INTEGER},
-  {"innodb_ft_user_stopword_table", TEXT},
-  {"innodb_strict_mode", INTEGER},
-  {"mhnsw_default_distance", KEYWORDS},
-  {"mhnsw_default_m", INTEGER},
-  {"sql_quote_show_create", INTEGER},
-  {"system_versioning_alter_history", KEYWORDS},
+  {"alter_algorithm", KEYWORDS, "DEFAULT"},
+  {"innodb_compression_default", INTEGER, "0"},
+  {"innodb_default_encryption_key_id", INTEGER, "1"},
+  {"innodb_ft_enable_stopword", INTEGER, "1"},
+  {"innodb_ft_user_stopword_table", TEXT, ""},
+  {"innodb_strict_mode", INTEGER, "1"},
+  {"mhnsw_default_distance", KEYWORDS, "euclidean"},
+  {"mhnsw_default_m", INTEGER, "6"},
+  {"sql_quote_show_create", INTEGER, "1"},
+  {"system_versioning_alter_history", KEYWORDS, "ERROR"},
   /* These change the values that ALTER TABLE computes. */
-  {"block_encryption_mode", KEYWORDS},
-  {"default_regex_flags", KEYWORDS},
-  {"default_week_format", INTEGER},
-  {"div_precision_increment", INTEGER},
-  {"old_mode", KEYWORDS},
+  {"block_encryption_mode", KEYWORDS, "aes-128-ecb"},
+  {"default_regex_flags", KEYWORDS, ""},
+  {"default_week_format", INTEGER, "0"},
+  {"div_precision_increment", INTEGER, "4"},
+  {"old_mode", KEYWORDS, "UTF8_IS_UTF8MB3"},
 };
 
 typedef struct { char text[512]; } value;
@@ -114,7 +114,10 @@ static inline void write_literal(FILE *stream, const char *text, value_kind kind
     for (fputs("_utf8mb3 0x", stream); *text; text++) fprintf(stream, "%02x", (unsigned char) *text);
 }
 
-/* Writes an assignment for each setting that the session has changed. The first follows `opening`. Returns their number. */
+/*
+  Writes an assignment for each setting that another member may not share: after SET GLOBAL, the members' own values differ too.
+  The first assignment follows `opening`. Returns their number.
+*/
 static inline int write_assignments(FILE *stream, MYSQL_THD thd, const char *opening)
 {
   int count = 0;
@@ -122,9 +125,11 @@ static inline int write_assignments(FILE *stream, MYSQL_THD thd, const char *ope
   {
     const char *name = replicated_settings[i].name;
     value_kind kind = replicated_settings[i].kind;
-    if (!differs_from_global(thd, name, kind)) continue;
+    value own = value_of(thd, name, kind, SHOW_OPT_SESSION);
+    int is_stock = !variable(name) || !strcasecmp(own.text, replicated_settings[i].stock_value);
+    if (is_stock && !differs_from_global(thd, name, kind)) continue;
     fprintf(stream, "%s%s=", count++ ? ", " : opening, name);
-    write_literal(stream, value_of(thd, name, kind, SHOW_OPT_SESSION).text, kind);
+    write_literal(stream, own.text, kind);
   }
   return count;
 }

@@ -110,9 +110,9 @@ static inline int has_column(void *table, token name)
   return count_entries(table, "COLUMNS", "COLUMN_NAME =", as_string(name.start, length_of(name)).text) > 0;
 }
 
-static inline int has_counter(void *table)
+static inline int has_counter(void *table, token except)
 {
-  return count_entries(table, "COLUMNS", "EXTRA LIKE", "'%auto_increment%'") != 0;
+  return count_entries(table, "COLUMNS", "EXTRA LIKE '%auto_increment%' AND COLUMN_NAME <>", as_string(except.start, length_of(except)).text) != 0;
 }
 
 /* A unique key on NOT NULL columns also counts, because InnoDB orders the rows by it. */

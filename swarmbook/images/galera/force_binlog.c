@@ -39,7 +39,6 @@ void join_log_to_statement(MYSQL_THD thd, bool also_to_transaction) __asm__("_Z2
 
 static void *sql_log_bin, *options, *sql_mode, *character_set_client;
 static int (*take_streamed_flag)(void); /* see safe_ddl.c */
-static __thread int is_in_query;
 
 /* The settings of a session whose CREATE TABLE ... SELECT is running. A statement stays on one thread. */
 static __thread struct
@@ -150,13 +149,10 @@ static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
 /* Runs before and after each statement, also in a stored program. Only a client's successful query has a result. */
 static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *event)
 {
-  /* In a stored program, the statement after a condition looks like a new query. */
-  int begins = (!is_in_query && is_new_query(thd, event)) || is_command(event, "Execute");
+  int begins = is_new_query(thd, event) || is_command(event, "Execute");
   int ends = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS;
   int has_result = event->event_subclass == MYSQL_AUDIT_GENERAL_RESULT;
   int has_failed = ends && event->general_error_code;
-  if (begins) is_in_query = 1;
-  if (has_result || has_failed) is_in_query = 0;
   if (has_result) forget_earlier_fragments();
   if (has_failed && take_streamed_flag()) wsrep_thd_self_abort(thd);
   if (holds_table_locks(thd) && needs_statement_rollback(thd)) on_event_with_locked_tables(thd, event, begins);

@@ -5,6 +5,7 @@
   - A table that asks for MyISAM or Aria, which Galera does not replicate, is created with the default engine.
   - A session cannot have its own default engine, which the other members would ignore.
   - A DEFINER clause is removed if the session may not choose a definer, so the object belongs to the session's account.
+    That includes the view in ALTER VIEW.
   - Such a session cannot change the schema of one member alone: wsrep_OSU_method=RSU becomes TOI.
   - A query that begins with DDL which the server would not replicate is refused.
 */
@@ -12,6 +13,7 @@
 #include <mysql/plugin_audit.h>
 #include <mysqld_error.h>
 #include "ddl_analysis.h"
+#include "query_event.h"
 #include "rewrite.h"
 #include "session.h"
 
@@ -49,14 +51,36 @@ static void refuse(MYSQL_THD thd, const char *reason)
   set_query(thd, text, length);
 }
 
+/* Without this clause, the view keeps its definer. Only this member would then deny the statement. */
+static void add_definer(MYSQL_THD thd, const query *q, char *start)
+{
+  static const char clause[] = "DEFINER=CURRENT_USER ";
+  statement s = read_statement(q, start);
+  token t = s.verb;
+  char *text, *end;
+  if (!is_statement(&s, "ALTER", "VIEW") || may_set_definer(thd)) return;
+  while (t.start < s.object.start && !IS_ANY(t, "DEFINER", "SQL")) t = after(q, t);
+  if (is(t, "DEFINER") || !(text = malloc(q->end - start + sizeof clause))) return;
+  end = append(text, start, t.start);
+  end = append(end, clause, clause + strlen(clause));
+  end = append(end, t.start, q->end);
+  set_query(thd, text, end - text);
+  free(text);
+}
+
 static void correct_query(MYSQL_THD thd, const struct mysql_event_general *event)
 {
   char *text = (char *) event->general_query, *database = (char *) event->database.str;
   query q = query_ending_at(thd, text + event->general_query_length);
   context session = {{database, database + event->database.length}, getenv("GALERA_UNREPLICATED"), may_set_definer, thd};
   const char *refusal = find_unreplicated(&q, text, may_set_definer(thd));
-  if (refusal && !runs_only_here()) refuse(thd, refusal);
-  else rewrite(&q, &session, text);
+  if (refusal && !runs_only_here())
+  {
+    refuse(thd, refusal);
+    return;
+  }
+  rewrite(&q, &session, text);
+  add_definer(thd, &q, text);
 }
 
 static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)

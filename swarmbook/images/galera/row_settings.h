@@ -5,6 +5,9 @@
 #pragma once
 #include "ddl_settings.h"
 
+#define STOCK_PRECISION 4
+extern void *my_tz_SYSTEM;
+
 typedef struct
 {
   void **time_zone;
@@ -24,7 +27,9 @@ static inline row_settings row_settings_of(MYSQL_THD thd, void *(*address_of)(vo
 static inline int has_own_row_settings(MYSQL_THD thd)
 {
   row_settings own = row_settings_of(thd, session_value), global = row_settings_of(thd, global_value);
-  return *own.time_zone != *global.time_zone || *own.precision != *global.precision;
+  /* After SET GLOBAL, this member's values are not those of the others. */
+  int is_stock = *own.time_zone == my_tz_SYSTEM && *own.precision == STOCK_PRECISION;
+  return !is_stock || *own.time_zone != *global.time_zone || *own.precision != *global.precision;
 }
 
 static inline void reset_row_settings(MYSQL_THD thd)

@@ -5,6 +5,7 @@
 
   - No member applies a later transaction until the schema change has ended. Two appliers could otherwise deadlock.
   - Neither a session with LOCK TABLES nor another schema change of this member can deadlock with it.
+  - A session that it aborts leaves no damaged trigger in the table cache.
   - The statement carries the settings of its session, and the clauses that the server loses when it rewrites a statement.
   - A statement that fails on all members with the same error evicts none of them.
   - A transaction carries the settings with which the other members compute its generated columns.
@@ -19,6 +20,7 @@
 #include "ddl_corrections.h"
 #include "ddl_refusals.h"
 #include "row_settings.h"
+#include "table_cache.h"
 #include "table_maps.h"
 #include "turns.h"
 
@@ -96,6 +98,7 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
     end_turn();
     return status;
   }
+  suspend_table_cache();
   if (c.effect != SAME_ROWS) record_if_uncompared(&c, position->seqno);
   /* The other members run the change now, so it must not fail here. The server denies a KILL only from this point on. */
   if (thd_kill_level(c.thd)) forget_kill(c.thd);
@@ -121,11 +124,21 @@ static const wsrep_buffer *vote_of(const wsrep_buffer *conditions)
 
 static int end_schema_change(wsrep_provider *provider, uint64_t connection, const wsrep_buffer *conditions)
 {
-  int status = galera.to_execute_end(provider, connection, vote_of(conditions));
+  int status;
   /* A statement that has failed has changed no rows. */
   if (*marker && conditions && conditions->size) unlink(marker);
   *marker = 0;
+  resume_table_cache();
+  status = galera.to_execute_end(provider, connection, vote_of(conditions));
   end_turn();
+  return status;
+}
+
+/* An applier begins a schema change with this call. */
+static int enter_commit_order(wsrep_provider *provider, const wsrep_handle *handle, const wsrep_position *position)
+{
+  int status = galera.commit_order_enter(provider, handle, position);
+  if (status == WSREP_OK && handle->transaction == WSREP_NO_TRANSACTION) suspend_table_cache();
   return status;
 }
 
@@ -134,6 +147,7 @@ static int leave_commit_order(wsrep_provider *provider, const void *handle, cons
 {
   MYSQL_THD thd = _current_thd();
   if (thd && wsrep_thd_is_applying(thd)) reset_row_settings(thd);
+  resume_table_cache();
   return galera.commit_order_leave(provider, handle, position, vote_of(conditions));
 }
 
@@ -206,6 +220,7 @@ int wsrep_loader(wsrep_provider *provider)
   provider->append_data = append_data;
   provider->to_execute_start = start_schema_change;
   provider->to_execute_end = end_schema_change;
+  provider->commit_order_enter = enter_commit_order;
   provider->commit_order_leave = leave_commit_order;
   return 0;
 }

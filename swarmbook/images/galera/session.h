@@ -19,6 +19,10 @@ void *global_value(void *variable, MYSQL_THD thd, void *base) __asm__("_ZNK7sys_
 /* Returns the client's character set, a structure that begins with the ID of its collation. */
 const unsigned int *client_collation(MYSQL_THD thd) __asm__("thd_charset");
 
+typedef struct { unsigned int key; const char *name; int flags; } stage;
+extern const stage stage_starting;
+void set_thd_stage_info(MYSQL_THD thd, const stage *next, stage *current, const char *function, const char *file, unsigned int line);
+
 /* The supervisor and notebook 07 write these files. */
 #define MEMBERS_FILE "/var/lib/galera/members"
 #define RUNNING_SCRIPT_FILE "/run/galera/script"
@@ -53,9 +57,12 @@ static inline int is_new_query(MYSQL_THD thd, const struct mysql_event_general *
   /* SQLCOM_END, the highest command number, marks a query that is not parsed yet. The public headers do not define it. */
   static _Atomic int unparsed;
   int command;
+  stage current;
   if (event->event_subclass != MYSQL_AUDIT_GENERAL_LOG) return 0;
   if ((command = thd_sql_command(thd)) > unparsed) unparsed = command;
-  return command == unparsed && is_command(event, "Query");
+  /* In a stored program, the statement after a condition also has that number. */
+  set_thd_stage_info(thd, NULL, &current, __func__, __FILE__, __LINE__);
+  return command == unparsed && current.name == stage_starting.name && is_command(event, "Query");
 }
 
 static inline int has_mode(MYSQL_THD thd, unsigned long long mode)

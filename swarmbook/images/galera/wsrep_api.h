@@ -7,6 +7,7 @@
 enum { WSREP_OK = 0, WSREP_TRX_FAIL = 3, WSREP_CONN_FAIL = 6, WSREP_NOT_ALLOWED = 10 };
 enum { WSREP_FLAG_TRX_END = 1, WSREP_FLAG_PA_UNSAFE = 8 };
 enum { WSREP_KEY_REFERENCE = 1 };
+#define WSREP_NO_TRANSACTION UINT64_MAX
 typedef struct { char *data; size_t size; } wsrep_buffer;
 typedef struct { const wsrep_buffer *parts; size_t count; } wsrep_key;
 typedef struct { char history[16]; int64_t seqno; } wsrep_position;
@@ -17,7 +18,7 @@ struct wsrep_provider
   const char *version;
   void *first_functions[9];
   int (*certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position);
-  void *commit_order_enter;
+  int (*commit_order_enter)(wsrep_provider *, const wsrep_handle *handle, const wsrep_position *position);
   int (*commit_order_leave)(wsrep_provider *, const void *handle, const wsrep_position *position, const wsrep_buffer *error);
   void *next_functions[4];
   int (*append_key)(wsrep_provider *, wsrep_handle *handle, const wsrep_key *keys, size_t count, int type, bool copy);

@@ -151,6 +151,8 @@ def read_script(target: Target) -> list[ScriptStatement]:
             (database,) = names_in(use[1])
         elif statement.match(_ALLOWED_SET_PATTERN):
             settings.append(statement.text)
+        elif statement.match(r"ALTER (PROCEDURE|FUNCTION)\b"):
+            raise refusal_error(f"statement {number}", "Galera does not replicate it; use CREATE OR REPLACE")
         elif statement.match(_DDL) or statement.changes_rows or statement.stored_object:
             adapted = rewrite_for_galera(statement, database, target.definer)
             items.append(

@@ -45,9 +45,6 @@ _REFUSALS = (1180, 1235)
 _UNREPEATABLE_COLUMNS = frozenset({"random", "serial"})
 _MISSING_PARENT = 1452
 _UNCOMPARED_FILES = "/var/lib/galera/uncompared/*"
-#: A session that is aborted while it opens a table can leave that table's triggers unreadable. If a schema change then
-#: fails for that reason, only its member fails, and is evicted: see docs/divergence.md.
-_UNREADABLE_TRIGGER = "has an error in its body"
 
 
 class ClusterFailed(Exception):
@@ -93,6 +90,8 @@ def assert_sessions_pass(lab, **options):
     print(report)
     assert not report.failures, "\n".join(report.failures)
     assert report.succeeded > report.statements / 2
+    # This also removes the readers' copies of the files that list uncompared tables.
+    lab.book("verify", "--deep").expect(0)
 
 
 def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS, keep_going=False):
@@ -126,10 +125,7 @@ def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS,
                     else:
                         batch.run_alone(members, reference, reference_login)
             except (ClusterFailed, pymysql.MySQLError) as error:
-                if batch.documented_eviction:
-                    report.add_refusal("an eviction", "a trigger was unreadable", batch.documented_eviction)
-                else:
-                    batch.fail(f"the cluster has stopped or lost a member: {error}")
+                batch.fail(f"the cluster has stopped or lost a member: {error}")
             number += 1
     return report
 
@@ -170,7 +166,6 @@ class Batch:
         self._login = login
         self._report = report
         self._log = []
-        self.documented_eviction = ""
 
     def fail(self, description):
         path = Path(tempfile.gettempdir()) / f"sessions-{self._report.seed}-{self._name.replace(' ', '-')}.sql"
@@ -247,8 +242,6 @@ class Batch:
         self._report.succeeded += not outcome.error
         if outcome.error:
             self._log.append(f"  -- {connection.thread_id()}: {outcome.error} {outcome.message[:100]}")
-        if _UNREADABLE_TRIGGER in outcome.message and re.search("TRIGGER|RENAME", statement):
-            self.documented_eviction = statement
         if outcome.error in _REFUSALS:
             self._report.add_refusal(
                 "the cluster", f"{outcome.error} {re.split(r'[.] (?=[A-Z][a-z])', outcome.message)[0]}", statement

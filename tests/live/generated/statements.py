@@ -105,6 +105,7 @@ class Statements:
             [f"EXECUTE IMMEDIATE {text}"],
             [f"PREPARE prepared FROM {text}", "EXECUTE prepared", "EXECUTE prepared"],
             [f"BEGIN NOT ATOMIC {statement}; END"],
+            [f"BEGIN NOT ATOMIC IF 1 THEN {statement}; END IF; END"],
             [f"CREATE OR REPLACE PROCEDURE migration() {statement}", "CALL migration()", "DROP PROCEDURE migration"],
             [f"SET STATEMENT {self._assignment()} FOR {statement}"],
             [f"/* it's a migration */ /*!40000 {statement} */"],

@@ -53,9 +53,10 @@ def test_only_a_lock_that_a_later_change_holds_is_a_deadlock(sessions, deadlocke
         ([CLIENTS_ALTER, DUMP, REPORT], [DUMP]),
         ([replace(CLIENTS_ALTER, state="copy to tmp table"), CLIENTS_ALTER, DUMP], []),
         ([session("app", "Waiting for table metadata lock", ""), DUMP], []),
+        ([replace(CLIENTS_ALTER, statement="LOCK TABLES t WRITE"), DUMP], []),
         ([replace(CLIENTS_ALTER, state="Waiting for table flush"), COMMIT, REPORT], [COMMIT]),
     ],
-    ids=["waiting change", "slow change", "waiting write", "flush"],
+    ids=["waiting change", "slow change", "waiting write", "waiting lock", "flush"],
 )
 def test_sessions_are_ended_only_for_a_waiting_schema_change(sessions, blockers):
     assert schema_change_blockers(sessions) == blockers

@@ -8,9 +8,9 @@ static int has_column(void *table, token name)
   return is(name, "old");
 }
 
-static int has_counter(void *table)
+static int has_counter(void *table, token except)
 {
-  return 0;
+  return !is(except, "old");
 }
 
 static query query_of(char *text, long length)
@@ -39,7 +39,7 @@ int is_unreplicated(char *text, long length)
 }
 
 static const char *fragments[] = {
-  "ALTER TABLE t ", "CREATE ", "EVENT ", "SET STATEMENT ", "FOR ", "ADD ", "ADD c INT DEFAULT ", "MODIFY ", "COLUMN ", "IF ", "DEFAULT ",
+  "ALTER TABLE t ", "CREATE ", "EVENT ", "SET STATEMENT ", "FOR ", "ADD ", "ADD c INT DEFAULT ", "MODIFY ", "CHANGE ", "DROP ", "SERIAL ", "COLUMN ", "IF ", "DEFAULT ",
   "UUID", "RAND", "SCHEDULE ", "EVERY ", "PARTITION BY ", "SELECT ", "DISCARD ", "(", ")", ",", ".", "@", ";", "'", "\"", "`", "\\", "/*!",
   "/*", "*/", "#", "\n", "\xe9",
 };
