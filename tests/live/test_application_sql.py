@@ -317,7 +317,7 @@ def test_rows_that_may_differ_are_reported_until_they_are_compared(lab):
     assert not app(
         lab, "CREATE TABLE keyless SELECT seq AS n FROM seq_1_to_3", "ALTER TABLE keyless ADD id SERIAL PRIMARY KEY"
     )
-    until(lambda: findings(lab, "uncompared") == dict.fromkeys(NODES, ["app.keyless"]))
+    until(lambda: findings(lab, "uncompared") == {node: ["app.keyless"] for node in NODES})
     lab.book("status").expect(1, "app.keyless")
     lab.book("verify").expect(0)
     assert findings(lab, "uncompared")
