@@ -16,6 +16,7 @@ from swarmbook.base.proxies import register_proxy_passwords
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.book.display import display
 from swarmbook.book.result import StepResult
+from swarmbook.book.shell_text import refuse_unclosed_here_document
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.notebooks import UserNotebook
@@ -331,12 +332,13 @@ class Book:
                 commands run as the login user by default.
 
         Returns:
-            One row per node: host, exit_code, stdout and stderr.
+            One row per node: host, exit_code, stdout and stderr. A notebook shows these as text.
         """
-        import pandas
+        from swarmbook.book.command_output import COLUMNS, CommandOutput
 
         if self._read_only and not self._in_observe:
             raise ChangeRefused("a plan or a verification runs commands only in a step; move this call into a step")
+        refuse_unclosed_here_document(command)
         names = self.select_hosts(hosts)
         data = input.reveal() if isinstance(input, Secret) else input
         if isinstance(data, str):
@@ -351,7 +353,7 @@ class Book:
             (name, out.exit, mask(out.stdout.rstrip("\n")), mask(out.stderr.rstrip("\n")))
             for name, out in outputs.items()
         ]
-        return pandas.DataFrame(rows, columns=["host", "exit_code", "stdout", "stderr"])
+        return CommandOutput(rows, columns=COLUMNS)
 
     def sql(
         self, query: str, args: Sequence[Any] | Mapping[str, Any] | None = None, *, member: str = "writer"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
@@ -10,11 +9,18 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
-from swarmbook.book.host_step import HostStep, argument_error
+from swarmbook.book.host_step import HostStep, argument_error, cause_first
 from swarmbook.book.result import StepResult
+from swarmbook.book.shell_text import (
+    bash_features,
+    code_of,
+    refuse_unclosed_here_document,
+    starts_background_program,
+)
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
-from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
 #: A check that is malformed or killed has no result. The probe then fails, so that the fix does not run.
@@ -23,9 +29,17 @@ printf '%s\\n' "$check" | sh -n || exit
 output=$(set -e; eval "$check" 2>&1)
 status=$?
 [ $status -le 128 ] || [ $status -gt 192 ] || exit $status
+case $output in *"$0: "*[Bb]"ad substitution"* | *"$0: "*" [[: not found"*) echo "$output" >&2; exit 2 ;; esac
 echo $status | as status
 [ -z "$output" ] || printf '%s' "$output" | tail -n 1 | head -c 65536 | as output"""
-_QUOTED_TEXT = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\"""", re.DOTALL)
+#: Ends the probe if the host's shell lacks a feature.
+_TRIAL_SCRIPT = """(eval @{trial}) > /dev/null 2>&1 || { echo @{name} | as unsupported; exit; }"""
+#: A background program inherits the fix's output, and SSH would wait until the program closes it. So the output is read
+#: only up to the fix's exit code. cat discards the rest, because the program would die if the pipe were closed.
+_BACKGROUND_SCRIPT = """output=$({ (eval @{fix}); echo "$0=$?"; } 2>&1 |
+  { sed "/$0=/q"; exec 3<&0; cat <&3 > /dev/null 2>&1 & })
+printf %s "${output%"$0="*}" >&2
+exit "${output##*"$0="}\""""
 
 
 def ensure(
@@ -42,6 +56,7 @@ def ensure(
 
     Both run in the POSIX shell, ``sh``, with ``set -e``. That option ignores a failure after ``!``, or before
     ``&&`` or ``|``. In a script of several lines, add ``|| exit 1`` to a line with ``!`` or ``&&``.
+    A fix may start a program in the background with ``&``. That program's output is discarded unless you redirect it.
 
     Example:
         >>> ensure(book, "app folder", check="test -d /srv/app", fix="mkdir -p /srv/app")  # doctest: +SKIP
@@ -57,6 +72,7 @@ def ensure(
         root: Run the commands as root. This is the default on a cluster's nodes, but not on other hosts.
 
     Raises:
+        UsageError: A command uses a feature of Bash, such as ``[[``, that the host's ``sh`` lacks.
         CommandFailed: The fix failed, or the check could not be completed.
         CheckFailed: The check still fails. For a manual step, the error's code is ``manual-step``.
     """
@@ -65,7 +81,8 @@ def ensure(
     if bool(fix.strip()) == bool(instructions.strip()):
         raise argument_error(f"the step {name} needs either a fix or instructions", "pass fix= or instructions=")
     for script in (check, fix):
-        if "&>" in _QUOTED_TEXT.sub("''", script):
+        refuse_unclosed_here_document(script.strip())
+        if "&>" in code_of(script):
             raise argument_error(
                 f"the step {name} uses &>, which makes sh run the command in the background and ignore its result",
                 "write > FILE 2>&1 instead",
@@ -90,16 +107,27 @@ def ensure(
 class _Outcome:
     status: int
     last_line: str
+    #: A feature of Bash that the host's shell lacks, and that the check or the required fix uses.
+    unsupported: str = ""
 
     def __str__(self) -> str:
         return f"exit {self.status}: {self.last_line}" if self.last_line else f"exit {self.status}"
 
 
-def _check_probe(check: str) -> Probe[_Outcome]:
+def _check_probe(check: str, fix: str) -> Probe[_Outcome]:
     def read(facts: Facts) -> _Outcome:
+        if "unsupported" in facts:
+            return _Outcome(status=2, last_line="", unsupported=line(facts["unsupported"][0]))
         return _Outcome(number(facts["status"][0]), line(mask("".join(facts.get("output", ())))))
 
-    return Probe(sh(_CHECK_SCRIPT, check=check), read)
+    script = [*_trials(check), sh(_CHECK_SCRIPT, check=check)]
+    if fix_trials := _trials(fix):
+        script += [sh("[ $status != 0 ] || exit 0"), *fix_trials]
+    return Probe(lines(*script), read)
+
+
+def _trials(script: str) -> list[Script]:
+    return [sh(_TRIAL_SCRIPT, trial=feature.trial, name=feature.name) for feature in bash_features(script)]
 
 
 class _CommandStep(HostStep[_Outcome]):
@@ -113,22 +141,42 @@ class _CommandStep(HostStep[_Outcome]):
         hosts: str | Iterable[str] | None,
         root: bool | None,
     ) -> None:
-        super().__init__(name, _check_probe(check), hosts, root)
+        self._features = bash_features(check) + bash_features(fix)
+        probe = _check_probe(check, fix)
+        super().__init__(name, probe, probe_failure=f"the check of {name} could not run", hosts=hosts, root=root)
         self._title = name
         self._fix = fix
         self._instructions = instructions
 
     def plan(self, wanted: object, seen: dict[str, _Outcome]) -> list[Change]:
+        for host, outcome in seen.items():
+            self._refuse_unsupported_feature(host, outcome)
         failing = [host for host, outcome in seen.items() if outcome.status]
         if self._fix:
             return [Change.custom(host, f"run: {self._fix}") for host in failing]
         return [Change(host, Action.AWAIT_PERSON, details=[mask(self._instructions)]) for host in failing]
 
+    def _refuse_unsupported_feature(self, host: str, outcome: _Outcome) -> None:
+        for feature in self._features:
+            if feature.name == outcome.unsupported:
+                raise argument_error(
+                    f"the step {self._title} uses {feature.name}, which sh on {host} does not support; "
+                    "the fix was not run",
+                    f"use {feature.instead} instead, or run the command with bash -c",
+                )
+
     def apply(self, book: Book, wanted: object, seen: dict[str, _Outcome], changes: list[Change]) -> None:
-        if self._fix:
-            names = [change.host for change in changes]
-            script = Script(f"set -e\n{self._fix}")
-            book.fleet.each(lambda host: host.run(script, root=self._root), names)
+        if not self._fix:
+            return
+        script = Script(f"set -e\n{self._fix}")
+        if starts_background_program(self._fix):
+            script = sh(_BACKGROUND_SCRIPT, fix=script)
+
+        def run_fix(host: Host) -> None:
+            with cause_first(f"the fix of {self._title} failed", host):
+                host.run(script, root=self._root)
+
+        book.fleet.each(run_fix, [change.host for change in changes])
 
     def verify(self, wanted: object, seen: dict[str, _Outcome]) -> list[Check]:
         return [

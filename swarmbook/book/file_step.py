@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from swarmbook.base.errors import ForeignData
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.book.book import Book
-from swarmbook.book.host_step import HostStep, argument_error
+from swarmbook.book.host_step import HostStep, argument_error, cause_first
 from swarmbook.book.result import StepResult
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, equal
@@ -39,10 +39,18 @@ echo "$digest" | as digest
 head -c @{limit} "$file" | base64 | as start"""
 
 #: Prepares the file in a private folder, and renames it. Starting from a copy keeps the ACL and the SELinux label.
+#: Folders that root creates get the owner of the nearest existing folder, such as a user's home.
 _WRITE_SCRIPT = """set -e
 file=@{path}
 owner=@{owner}
-[ -d @{folder} ] || (umask 022; mkdir -p @{folder})
+folder=@{folder}
+existing=$folder
+while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
+[ -d "$folder" ] || (umask 022; mkdir -p "$folder")
+while [ "$folder" != "$existing" ] && [ "$(id -u)" = 0 ] && [ "$(stat -Lc %u "$existing")" != 0 ]; do
+  chown -h "$(stat -Lc %u:%g "$existing")" "$folder"
+  folder=$(dirname "$folder")
+done
 private=$(mktemp -d @{folder}/.swarmbook-XXXXXX)
 trap 'rm -rf "$private"' EXIT
 new=$private/new
@@ -73,7 +81,7 @@ def ensure_file(
 
     Args:
         book: The open book.
-        path: The absolute path. Missing folders are created.
+        path: The absolute path. Missing folders are created, with the owner of the nearest existing folder.
         content: The exact content. To include a secret in a text, use ``secret.reveal()``.
         owner: ``USER`` or ``USER:GROUP``, as names or numbers. By default, an existing file keeps its owner.
         mode: The permissions in octal, as text. By default, an existing file keeps its mode. A new file gets 644, or
@@ -163,7 +171,7 @@ class _FileStep(HostStep[_File | None]):
         hosts: str | Iterable[str] | None,
         root: bool | None,
     ) -> None:
-        super().__init__(path, _file_probe(path), hosts, root)
+        super().__init__(path, _file_probe(path), probe_failure=f"{path} could not be read", hosts=hosts, root=root)
         self._path = path
         self._owner = owner
         self._mode = mode
@@ -204,7 +212,8 @@ class _FileStep(HostStep[_File | None]):
                 owner=self._new_owner(seen[host.name]),
                 mode=f"{self._new_mode(seen[host.name]):03o}",
             )
-            host.run(script, flow=CommandStreams([self._content]), root=self._root)
+            with cause_first(f"{self._path} could not be written", host):
+                host.run(script, flow=CommandStreams([self._content]), root=self._root)
 
         book.fleet.each(write, [change.host for change in changes])
 

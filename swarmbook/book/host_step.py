@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import contextlib
+from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
+from swarmbook.base.errors import CommandFailed, UsageError
+from swarmbook.base.text import truncate
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe
 
 State = TypeVar("State")
@@ -17,7 +20,16 @@ State = TypeVar("State")
 class HostStep(Step[dict[str, State], object]):
     """A step that observes each host with one probe. ``hosts`` and ``root`` are as in :meth:`Book.run`."""
 
-    def __init__(self, name: str, probe: Probe[State], hosts: str | Iterable[str] | None, root: bool | None) -> None:
+    def __init__(
+        self,
+        name: str,
+        probe: Probe[State],
+        *,
+        probe_failure: str,
+        hosts: str | Iterable[str] | None,
+        root: bool | None,
+    ) -> None:
+        self._probe_failure = probe_failure
         self._hosts = None
         if hosts is not None:
             self._hosts = [hosts] if isinstance(hosts, str) else list(hosts)
@@ -31,7 +43,30 @@ class HostStep(Step[dict[str, State], object]):
         return len(book.select_hosts(self._hosts))
 
     def observe(self, book: Book) -> dict[str, State]:
-        return book.fleet.each(lambda host: host.ask(self._probe, root=self._root), book.select_hosts(self._hosts))
+        def ask(host: Host) -> State:
+            with cause_first(self._probe_failure, host):
+                return host.ask(self._probe, root=self._root)
+
+        return book.fleet.each(ask, book.select_hosts(self._hosts))
+
+
+@contextlib.contextmanager
+def cause_first(failure: str, host: Host) -> Iterator[None]:
+    """Make a failed command's error start with its cause, and omit the script. The transcript has the script."""
+    try:
+        yield
+    except CommandFailed as error:
+        cause = error.what
+        if error.code is Code.COMMAND_FAILED and error.seen:
+            cause = truncate(error.seen.splitlines()[-1], 300)
+        raise CommandFailed(
+            f"{failure}: {cause}",
+            where=host.name,
+            wanted=error.wanted,
+            seen=error.seen,
+            next=error.next,
+            code=error.code,
+        ) from None
 
 
 def argument_error(what: str, next: str) -> UsageError:

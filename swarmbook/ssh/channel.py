@@ -60,6 +60,10 @@ class OutputTooLarge(Exception):
     """A command's output exceeded the limit."""
 
 
+class OutputLeftOpen(TimeoutError):
+    """A command exited, but another process kept its output open until the timeout."""
+
+
 class _CloseGuard:
     """Wraps the transport of one channel, and sends nothing after that channel's close message."""
 
@@ -149,6 +153,7 @@ def execute(
 
     Raises:
         TimeoutError: The command did not finish in time.
+        OutputLeftOpen: The command finished, but a background program held its output until the timeout.
         OutputTooLarge: The command exceeded the output limit and was cut off.
     """
     deadline = time.monotonic() + timeout_s
@@ -174,7 +179,13 @@ def execute(
         reader.start()
         streams.drain(channel.recv, sink or out)
         reader.join(max(deadline - time.monotonic(), 0))
-        streams.raise_first_error()
+        try:
+            streams.raise_first_error()
+        except TimeoutError:
+            # Closing a channel sets its status event too, so test the status itself. 124 comes from timeout(1).
+            if channel.exit_status not in (-1, 124) and sink is None:
+                raise OutputLeftOpen from None
+            raise
         if not channel.status_event.wait(max(deadline - time.monotonic(), 0)):
             raise TimeoutError
         return Output(channel.recv_exit_status(), _decode_output(out), _decode_output(err))

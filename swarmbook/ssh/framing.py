@@ -95,7 +95,9 @@ class Frame:
             before_end, end, _ = out.rpartition(f"{self.mark}-end\n")
             # Standard error has no end marker, so keep everything after its start marker.
             err = output.stderr.partition(root)[2] if root in output.stderr else output.stderr
-            return LoginStage.ROOT, Output(output.exit, before_end if end else out, err)
+            # The end marker is also the shell's $0, with which the shell starts its error messages.
+            out, err = (text.replace(f"{self.mark}-end: ", "sh: ") for text in (before_end if end else out, err))
+            return LoginStage.ROOT, Output(output.exit, out, err)
         if logged_in in output.stdout:
             out, err = (
                 text.partition(logged_in)[2] if logged_in in text else text for text in (output.stdout, output.stderr)

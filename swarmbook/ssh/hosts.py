@@ -28,6 +28,7 @@ from swarmbook.ssh.channel import (
     MAX_OUTPUT_BYTES,
     CommandStreams,
     Output,
+    OutputLeftOpen,
     OutputTooLarge,
     drop_messages_after_close,
     execute,
@@ -310,6 +311,7 @@ class Host:
         bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *frame.shell_arguments(data=flow.sent is not None))
         output_filter = FrameFilter(frame, flow.sink) if flow.sink else None
         stage = LoginStage.ROOT
+        timeout_advice = "if the node is only slow, increase wait_timeout"
         progress = contextlib.nullcontext() if quiet else doing(self.name, command)
         try:
             with progress, timed_call(CallKind.SSH, self.name):
@@ -337,6 +339,9 @@ class Host:
                 next=f"log in and find the source of the output: {self._login_command}",
                 code=Code.OUTPUT_TOO_LONG,
             ) from None
+        except OutputLeftOpen:
+            output = Output(124, "", "the command ended, but a background program kept its output open")
+            timeout_advice = "start the program with: PROGRAM > /dev/null 2>&1 &"
         except TimeoutError:
             output = Output(124, "", "no answer")
         except SwarmbookError:
@@ -380,7 +385,7 @@ class Host:
                 wanted="exit 0",
                 seen=f"exit {output.exit}\n{mask(output.stderr.strip() or output.stdout.strip())[-1500:]}",
                 next=f"log in to investigate: {self._login_command}"
-                + ("; if the node is only slow, increase wait_timeout" if output.exit == 124 else ""),
+                + (f"; {timeout_advice}" if output.exit == 124 else ""),
                 code=Code.COMMAND_TIMED_OUT if output.exit == 124 else None,
             )
         return output

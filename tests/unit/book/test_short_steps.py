@@ -3,6 +3,8 @@
 import getpass
 import json
 import os
+import shutil
+import signal
 import subprocess
 
 import nbformat
@@ -10,9 +12,11 @@ import pytest
 from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
+from IPython.core.formatters import DisplayFormatter
 
 import swarmbook
 from swarmbook import Secret, SwarmbookError, ensure, ensure_file, sh
+from swarmbook.book.shell_text import bash_features, starts_background_program
 from swarmbook.cli import main
 from swarmbook.render.changes import plan_text
 from swarmbook.render.file_diff import file_diff
@@ -70,6 +74,102 @@ def test_a_script_ends_at_its_first_failure(book, home):
 def test_a_redirection_that_only_bash_knows_is_refused(book):
     assert error_code(ensure, book, "x", check="false &>/dev/null", fix="true") == "notebook-invalid"
     assert not ensure(book, "x", check="""test '&>' = "&>" """, fix="true").changes
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        "[[ -s FILE ]] 2>/dev/null",
+        "test -e FILE && ! [[ -d FILE ]]",
+        'test "$([[ -s FILE ]] && echo yes)" = yes',
+        'name=FILE; test -e "${name/x/x}"',
+        '[ "$(cat FILE)" == line ]',
+        "lines=$(wc -l < FILE); (( lines ))",
+        "source /dev/null && test -e FILE",
+    ],
+)
+def test_a_check_in_bash_syntax_works_or_stops_before_the_fix(book, home, check):
+    file = home / "file"
+    try:
+        ensure(book, "line", check=check.replace("FILE", str(file)), fix=f"echo line >> {file}")
+    except SwarmbookError as error:
+        assert error.code in ("notebook-invalid", "command-failed") and not file.exists()
+    else:
+        assert os.path.realpath(shutil.which("sh")).endswith("bash") and file.read_text() == "line\n"
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "grep -q [[:alpha:]] file # then [[ a ]] &",
+        "bash -c '[[ a == a ]] &' 2>&1 && echo $(((1 << 2) & 1))",
+        "cat > file <<'EOF'\nit's\n[[ -s file ]] &\nEOF\necho source let",
+    ],
+)
+def test_quoted_text_and_arguments_are_not_mistaken_for_syntax(script):
+    assert not bash_features(script) and not starts_background_program(script)
+
+
+def test_a_fix_that_is_not_needed_may_have_bash_syntax(book):
+    assert not ensure(book, "x", check="true", fix="source ./settings").changes
+
+
+def test_a_missing_program_starts_the_fix(book, home):
+    assert ensure(book, "program", check=f"{home}/program", fix=f"ln -s /bin/sh {home}/program").changes
+
+
+def test_a_fix_returns_while_its_background_program_continues(book, home):
+    os.mkfifo(home / "go")
+    program = f"read line < {home}/go; echo output; echo alive > {home}/go"
+    fix = sh("sh -c @{program} & echo $! > @{pid}", program=program, pid=str(home / "pid"))
+    try:
+        assert ensure(book, "daemon", check=f"test -s {home}/pid", fix=fix).changes
+    except BaseException:
+        os.kill(int((home / "pid").read_text()), signal.SIGKILL)
+        raise
+    (home / "go").write_text("go\n")
+    assert book.run(f"cat {home}/go").stdout[0] == "alive"
+    assert error_code(ensure, book, "x", check="false", fix="true &\nfalse\ntrue") == "command-failed"
+
+
+def test_an_indented_here_document_is_refused(book, home):
+    fix = f"\n  cat > {home}/file <<EOF\n  text\n  EOF\n  true\n"
+    assert error_code(ensure, book, "x", check="false", fix=fix) == "notebook-invalid"
+    assert error_code(book.run, fix) == "notebook-invalid"
+    ensure(book, "x", check=f"test -e {home}/file", fix=f"cat > {home}/file <<-EOF\n  EOF\n\tEOF\ntrue")
+    assert (home / "file").read_text() == "  EOF\n"
+
+
+def test_an_error_starts_with_its_cause_and_omits_the_script(book, home):
+    for step, cause in [
+        (lambda: ensure_file(book, home / "file", "x", owner="no-such-user"), "no-such-user"),
+        (lambda: ensure_file(book, home / "key" / "file", "x"), "Not a directory"),
+        (lambda: ensure(book, "x", check="false", fix="no-such-program"), "no-such-program"),
+        (lambda: ensure(book, "x", check="true )", fix="true"), ")"),
+    ]:
+        with pytest.raises(SwarmbookError) as caught:
+            step()
+        assert cause in caught.value.what and caught.value.where == "web"
+        assert "swarmbook-" not in caught.value.what.replace(str(home), "")
+
+
+def test_new_folders_get_the_owner_of_the_nearest_existing_folder(book, home):
+    (home / "anna").mkdir()
+    login = (os.getuid(), os.getgid())
+    anna = (4242, 4343) if os.getuid() == 0 else login
+    os.chown(home / "anna", *anna)
+    ensure_file(book, f"{home}/anna/.config//app/conf", "x", owner=str(anna[0]))
+    ensure_file(book, home / "etc/app/conf", "x", owner=str(anna[0]))
+    statuses = [(home / name).stat() for name in ("anna/.config", "anna/.config/app", "etc", "etc/app")]
+    assert [(status.st_uid, status.st_gid) for status in statuses] == [anna, anna, login, login]
+
+
+def test_a_notebook_shows_the_whole_output_of_a_command(book):
+    result = book.run("seq 1001 1100; printf 'a\\tb' >&2")
+    shown, _ = DisplayFormatter().format(result)
+    assert list(shown) == ["text/plain"]
+    assert result.stdout[0] in shown["text/plain"] and "a\tb" in shown["text/plain"]
+    assert "text/html" in DisplayFormatter().format(result[["host", "exit_code"]])[0]
 
 
 def test_a_secret_is_not_written_to_a_public_file_without_a_mode(book, home):

@@ -119,6 +119,16 @@ def test_a_timeout_kills_the_remote_command(fleet: Callable[..., Fleet], tmp_pat
     assert host.run("echo again").stdout == "again\n"
 
 
+def test_a_timeout_names_a_background_program_that_holds_the_output(
+    fleet: Callable[..., Fleet], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("swarmbook.ssh.hosts.KILL_GRACE_S", 0.0)
+    host = fleet()["sw1"]
+    host.connection()
+    with raises(Code.COMMAND_TIMED_OUT, "/dev/null"):
+        host.run("while echo running; do sleep 0.1; done &", timeout_s=2)
+
+
 def test_endless_command_output_is_cut_off_at_the_size_limit(fleet: Callable[..., Fleet]) -> None:
     """Without the limit, 650 MiB were buffered in 8 s."""
     host = fleet()["sw1"]
