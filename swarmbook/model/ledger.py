@@ -11,6 +11,7 @@ hash.
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import hashlib
 import json
@@ -92,7 +93,7 @@ class Ledger:
 
     def __init__(self, folder: Path) -> None:
         self.path = folder / FILE
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._cached_end = (-1, 0, INITIAL_HASH)  # the file size, the next sequence number and the last line's hash
         self._synced = 0.0
 
@@ -106,6 +107,10 @@ class Ledger:
     def head(self) -> str:
         """The hash of the last line that this object wrote, or ``INITIAL_HASH`` if it has written none."""
         return self._cached_end[2]
+
+    def exclusive(self) -> contextlib.AbstractContextManager[object]:
+        """Within the ``with`` block, make other threads wait before they append through this object."""
+        return self._lock
 
     def append(self, event: str, **fields: Any) -> None:
         """Add one event; everything in it is masked."""

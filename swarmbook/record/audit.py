@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 from dataclasses import asdict, dataclass, replace
 from datetime import datetime, timezone
@@ -18,6 +19,7 @@ from swarmbook.model.rundir import RunFolder
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
 from swarmbook.record.approvals import audit_approvals
+from swarmbook.record.journal import Journal
 from swarmbook.record.mismatch import EXIT_MISMATCH, EXIT_UNREADABLE, EXIT_UNTRUSTED, AuditMismatch
 from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import from_chain
@@ -191,9 +193,20 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         raise AuditMismatch(f"unsigned, but a signature from a key in {lists} is required", code=Code.RECORD_UNSIGNED)
     facts["envelope"] = envelope.check(folder, raw, manifest_data, key)
     links.ledger_up_to_journaled_head(chain, policy)
+    _note_unsigned_draft(policy, len(data), facts)
     facts["before"] = links.check_previous_runs(folder, chain, policy)
     facts["approvals"] = audit_approvals(from_chain(folder, chain), signer, policy)
     _require_trust(key, policy)
+
+
+def _note_unsigned_draft(policy: Policy, ledger_size: int, facts: dict[str, Any]) -> None:
+    if not policy.in_runs_folder:
+        return
+    draft = Journal(policy.root, policy.cluster).draft_folder(policy.run) / ledger.FILE
+    with contextlib.suppress(OSError):
+        if draft.stat().st_size > ledger_size:
+            note = f"a later cell is still running, or its kernel was killed; its unsigned events are in {draft}"
+            facts["notes"] = (*facts.get("notes", ()), note)
 
 
 def _require_trust(key: str, policy: Policy) -> None:

@@ -117,6 +117,7 @@ class RunRecorder:
         reason: The reason for the run; by default the environment variable SWARMBOOK_REASON.
         signatures: The signed approvals of its plan.
         stored_runs: The links to the latest runs of other computers in the store.
+        destination: The run's folder, if ``folder`` is only a draft of it.
     """
 
     def __init__(
@@ -129,8 +130,10 @@ class RunRecorder:
         reason: str = "",
         signatures: Sequence[SignedApproval] = (),
         stored_runs: Sequence[Mapping[str, str]] = (),
+        destination: Path | None = None,
     ) -> None:
-        self._running = RunningMark(folder)
+        self.destination = (destination or folder).absolute()
+        self._running = RunningMark(self.destination)
         self._stored_runs = stored_runs
         self._reason = reason or os.environ.get("SWARMBOOK_REASON", "")
         self._signatures = signatures
@@ -204,7 +207,7 @@ class RunRecorder:
         if chapters and all(chapter.checks_only for chapter in chapters):
             fields["checks_only"] = True
         if self.cluster is not None:
-            fields |= links_to_earlier_runs(self.folder)
+            fields |= links_to_earlier_runs(self.destination)
             fields["origin"] = Journal(root, self.cluster.name).origin()
         if signer := self._signer_name():
             fields["signer"] = signer
@@ -235,10 +238,15 @@ class RunRecorder:
             return ""
 
     def _save_kernel_report(self) -> dict[str, Any]:
-        report = self.kernel_report
+        fields = self._describe_kernel()
+        if self.kernel_report is not None:
+            self.kernel_report.close()
         self.kernel_report = None
+        return fields
+
+    def _describe_kernel(self) -> dict[str, Any]:
         try:
-            return {"kernel": report.save()} if report else {}
+            return {"kernel": self.kernel_report.save()} if self.kernel_report else {}
         except OSError as error:
             return {"kernel": {"error": str(error)}}
 
@@ -328,6 +336,12 @@ class RunRecorder:
 
     def run_ended(self, result: RunResult) -> str:
         """Write the last event, the manifest and the signature, and return one line about the record's status."""
+        try:
+            return self._end_and_seal(result)
+        finally:
+            self._running.release()
+
+    def _end_and_seal(self, result: RunResult) -> str:
         self._append(
             "end",
             status=result.status,
@@ -337,12 +351,6 @@ class RunRecorder:
             **unknown_effects_flag(result.steps),
         )
         self._save_head()
-        try:
-            return self._seal()
-        finally:
-            self._running.release()
-
-    def _seal(self) -> str:
         if self.trouble is None:
             try:
                 outcome = seal(self.folder, self.cluster.name if self.cluster else "", self.signing)

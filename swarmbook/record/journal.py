@@ -46,6 +46,16 @@ class Journal:
         self.folder.parent.chmod(0o700)
         add_to_gitignore(self.folder.parents[1])
 
+    def draft_folder(self, run: str) -> Path:
+        """Return the folder in which an interactive run writes its record before signing it."""
+        return self.folder / "drafts" / run
+
+    def create_draft_folder(self, run: str) -> Path:
+        """Create and return :meth:`draft_folder`."""
+        self._create_folder()
+        self.draft_folder(run).mkdir(parents=True)
+        return self.draft_folder(run)
+
     def claim_approval(self, approval_id: str) -> bool:
         """Atomically mark an approval for one run as used. Return False if it was used before."""
         self._create_folder()

@@ -50,7 +50,6 @@ class KernelReport:
         for line in Path(self.file).read_bytes().splitlines():
             with contextlib.suppress(ValueError):  # the kernel was killed while it wrote this line
                 findings.append(json.loads(line))
-        os.unlink(self.file)
         if not findings:
             return {}
         import_path: dict[str, None] = {}
@@ -67,6 +66,10 @@ class KernelReport:
         sbom = f"sbom/kernel-{Path(self._job.notebook).stem}.cdx.json"
         write_atomic(self._folder / sbom, kernel_sbom(kernel["interpreter"], kernel["python"], list(import_path)))
         return {**kernel, "sbom": sbom, "modules": modules}
+
+    def close(self) -> None:
+        """Delete the findings, which also stops the probe."""
+        Path(self.file).unlink(missing_ok=True)
 
     def _save_module(self, path: Path, content: bytes, private: set[Path]) -> dict[str, str]:
         """Describe a module, and copy it if it is a text file in the project that is not private."""

@@ -184,6 +184,8 @@ class _RecordBuilder:
         self._last_event_time = 0.0
         for event in events:
             self._last_event_time = _parse_time(event.get("time")) or self._last_event_time
+            if self._end:
+                self._reopen()
             getattr(self, f"_handle_{event.get('event')}", self._ignore)(event)
 
     def record(self, folder: Path) -> Record:
@@ -237,6 +239,14 @@ class _RecordBuilder:
             modules=tuple((str(module["path"]), str(module["digest"])) for module in self._modules),
             edited_files=tuple(sorted(self._edited_files)),
         )
+
+    def _reopen(self) -> None:
+        """Discard the conclusion of an interactive run that continued. Its ledger has a new conclusion later."""
+        self._end = {}
+        self._failures = []
+        self._modules = []
+        while self._steps and self._steps[-1].status == states.NOT_RUN:
+            self._steps.pop()
 
     def _ignore(self, event: Event) -> None:
         """Ignore an event that a record does not need, or that a later version of swarmbook added."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from swarmbook.base.errors import UsageError
@@ -30,7 +31,7 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
         signature: A description of the run's signature: empty if it is unsigned, or
             :data:`~swarmbook.record.sections.SIGNATURE_PENDING` if the run is not sealed yet.
     """
-    cluster = str(record.parameters.get("cluster") or record.folder.parent.name)
+    cluster = str(record.parameters.get("cluster") or record.cluster or record.folder.parent.name)
     signature = signature or "unsigned"
     has_cluster = record.host_keys or len(record.paths) < len(record.chapters) or not record.chapters
     parts: dict[str, tuple[str, Markup]] = {
@@ -54,13 +55,21 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     return mask(html_page(f"{record.status}: run of {cluster}, {format_utc(record.began)}", page))
 
 
-def write_report(folder: Path, *, before: Path | None = None, signature: str = "", out: Path | None = None) -> Path:
+def write_report(
+    folder: Path,
+    *,
+    before: Path | None = None,
+    signature: str = "",
+    out: Path | None = None,
+    destination: Path | None = None,
+) -> Path:
     """Write ``report.html`` into a run's folder, or to ``out``.
 
     Args:
         before: The folder of the run to compare with; by default the last run of the same notebooks.
         signature: A description of the run's signature; empty if it is unsigned.
         out: The file to write. Required if the run is already sealed.
+        destination: The run's folder, if ``folder`` is only a draft of it.
 
     Raises:
         UsageError: The folder is not a run's folder, or it is sealed and ``out`` was not given.
@@ -72,7 +81,7 @@ def write_report(folder: Path, *, before: Path | None = None, signature: str = "
             where=str(record.folder),
             next=f"swarmbook report {shell_quoted(folder)} --out FILE.html",
         )
-    earlier_run = read_record(before) if before else previous_run(record)
+    earlier_run = read_record(before) if before else previous_run(replace(record, folder=destination or record.folder))
     path = out or record.folder / "report.html"
     write_atomic(path, report_html(record, before=earlier_run, signature=signature))
     return path

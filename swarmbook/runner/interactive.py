@@ -1,4 +1,4 @@
-"""Record a notebook that is run interactively or by plain papermill, and sign the record when its kernel ends."""
+"""Record a notebook that is run interactively or by plain papermill, and sign the record."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from nbformat import v4
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.external_errors import translate_errors
 from swarmbook.model import states
-from swarmbook.model.ledger import Ledger
 from swarmbook.model.registry import CUSTOM_CELL_ID, step_title
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
+from swarmbook.record.draft import DraftRecorder
 from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.kernel_probe import KernelProbe
 from swarmbook.record.notebooks import mark_caveats, read_notebook, recorded_step, step_titles
@@ -30,7 +30,10 @@ from swarmbook.runner.execution import save_notebook
 from swarmbook.runner.run import seal_run, write_summary
 from swarmbook.state.cluster import Cluster
 
-_INTERACTIVE_NOTE = "BY HAND: these cells were run interactively in a notebook, in the order shown"
+_INTERACTIVE_NOTE = (
+    "BY HAND: these cells were run interactively in a notebook, in the order shown; "
+    "the record ends with the last cell that finished"
+)
 _PAPERMILL_NOTE = "PAPERMILL: this notebook was executed by papermill or a similar tool, not by swarmbook run"
 
 
@@ -63,7 +66,8 @@ class InteractiveRecord:
 
     Args:
         chapter: The notebook and its parameters. Its headings name the steps.
-        interactive: Whether a person runs the cells. If not, the record ends at the first error or the last cell.
+        interactive: Whether a person runs the cells. The record is then signed after each cell, because Jupyter kills a
+            kernel that exits slowly. Otherwise the record is signed at the first error or after the last cell.
     """
 
     def __init__(self, chapter: NotebookJob, cluster: Cluster, transcript: Transcript, *, interactive: bool) -> None:
@@ -168,8 +172,11 @@ class InteractiveRecord:
         self._record = replace(self._record, steps=(*self._record.steps, step))
         with contextlib.suppress(SwarmbookError), translate_errors():
             self._evidence.step_ended(step)
-            self._save()
-        if not self._interactive and (error is not None or not self._remaining_steps):
+            if not self._interactive:
+                self._save(self._record)
+        if self._interactive:
+            self._seal()
+        elif error is not None or not self._remaining_steps:
             # Seal the record now instead of at exit, because papermill gives the kernel only a few seconds to exit.
             self.close()
 
@@ -177,41 +184,65 @@ class InteractiveRecord:
 
     def _create_run_folder(self) -> None:
         folder = create_record_folder(self.cluster.root, self.cluster.name)
-        self._evidence = RunRecorder(
-            folder,
-            self.cluster,
-            SigningKey(self.cluster, None),
-            note=_INTERACTIVE_NOTE if self._interactive else _PAPERMILL_NOTE,
-        )
+        signing = SigningKey(self.cluster, None)
+        if self._interactive:
+            self._evidence = DraftRecorder(folder, self.cluster, signing, note=_INTERACTIVE_NOTE)
+        else:
+            self._evidence = RunRecorder(folder, self.cluster, signing, note=_PAPERMILL_NOTE)
         self._evidence.run_began([self._chapter], self._chapter.parameters)
         self._evidence.notebook_began(self._chapter)
         if self._evidence.kernel_report is not None:
             KernelProbe(self._evidence.kernel_report.file).start()
-        self.transcript.set_ledger(Ledger(folder))
+        self.transcript.set_ledger(self._evidence.ledger)
+        if isinstance(self._evidence, DraftRecorder):
+            self._evidence.publish()
 
-    def _result(self, status: str) -> RunResult:
+    def _result(self, record: NotebookRecord) -> RunResult:
         assert self._evidence is not None
-        failed = status not in (states.RUNNING, states.COMPLETED)
-        seconds = round(time.monotonic() - self._began, 3)
+        failed = record.status not in (states.RUNNING, states.COMPLETED)
         return RunResult(
-            folder=self._evidence.folder,
-            status=status,
+            folder=self._evidence.destination,
+            status=record.status,
             exit_code=int(failed),
-            seconds=seconds,
-            chapters=(self._record,),
+            seconds=round(time.monotonic() - self._began, 3),
+            chapters=(record,),
         )
 
-    def _save(self) -> None:
-        result = self._result(self._record.status)
-        self._nb.metadata["papermill"] = {"status": self._record.status}
-        save_notebook(self._nb, result.folder / self._record.notebook)
-        write_summary(result, Console(io.StringIO()))
+    def _save(self, record: NotebookRecord) -> None:
+        assert self._evidence is not None
+        self._nb.metadata["papermill"] = {"status": record.status}
+        save_notebook(self._nb, self._evidence.folder / record.notebook)
+        write_summary(self._result(record), self._evidence, Console(io.StringIO()))
 
-    def close(self) -> None:
-        """Seal the run folder.
+    def _seal(self) -> None:
+        """Conclude and sign the record, as if no further cell will run.
 
         The last attempt of each step determines the notebook's outcome. A skipped step makes the outcome partial.
         """
+        assert self._evidence is not None
+        last = {step.title: step.status for step in self._record.steps}
+        status = next((word for word in last.values() if word != states.COMPLETED), states.COMPLETED)
+        number = self._record.number
+        name = self._record.name
+        skipped = [StepRecord(number, name, title, states.NOT_RUN) for title, _ in self._remaining_steps]
+        record = replace(
+            self._record,
+            status=states.PARTIAL if skipped and status == states.COMPLETED else status,
+            steps=(*self._record.steps, *skipped),
+            seconds=round(time.monotonic() - self._began, 3),
+            error=None if status == states.COMPLETED else self._record.error,
+        )
+        with contextlib.suppress(SwarmbookError), translate_errors(), self._evidence.ledger.exclusive():
+            if isinstance(self._evidence, DraftRecorder):
+                self._evidence.unseal()
+            self._save(record)
+            for step in skipped:
+                self._evidence.step_ended(step)
+            self._evidence.notebook_ended(record)
+            seal_run(self._result(record), self._evidence, Console(io.StringIO()))
+
+    def close(self) -> None:
+        """Stop recording, and sign any events that are not signed yet."""
         atexit.unregister(self.close)
         if self._shell is not None:
             for event, callback in (("pre_run_cell", self._before_cell), ("post_run_cell", self._after_cell)):
@@ -221,26 +252,15 @@ class InteractiveRecord:
             self._shell = None
         if self._evidence is None:
             return
-        last = {step.title: step.status for step in self._record.steps}
-        status = next((word for word in last.values() if word != states.COMPLETED), states.COMPLETED)
-        number = self._record.number
-        name = self._record.name
-        skipped = [StepRecord(number, name, title, states.NOT_RUN) for title, _ in self._remaining_steps]
-        self._record = replace(
-            self._record,
-            status=states.PARTIAL if skipped and status == states.COMPLETED else status,
-            steps=(*self._record.steps, *skipped),
-            seconds=round(time.monotonic() - self._began, 3),
-            error=None if status == states.COMPLETED else self._record.error,
-        )
-        with contextlib.suppress(SwarmbookError), translate_errors():
-            self._save()
-            for step in skipped:
-                self._evidence.step_ended(step)
-            self._evidence.notebook_ended(self._record)
-            seal_run(self._result(self._record.status), self._evidence, Console(io.StringIO()))
-        self._evidence = None
         self.transcript.set_ledger(None)  # a sealed ledger must not be extended
+        if not isinstance(self._evidence, DraftRecorder):
+            self._seal()
+        else:
+            # If a cell is still running, keep the last signed version, which does not claim an outcome for that cell.
+            if not self._evidence.is_published and self._cell is None:
+                self._seal()
+            self._evidence.close()
+        self._evidence = None
 
 
 def _is_inspection(cell: Any) -> bool:

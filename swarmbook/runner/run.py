@@ -224,7 +224,7 @@ def run_notebooks(
                     evidence.run_interrupted(stop.name)
                     break
                 records[index] = replace(records[index], status=states.RUNNING)
-                write_summary(result(states.RUNNING), console)
+                write_summary(result(states.RUNNING), evidence, console)
                 evidence.notebook_began(chapter)
                 records[index], code = _execute(
                     chapter,
@@ -277,10 +277,12 @@ def seal_run(result: RunResult, evidence: RunRecorder, console: Console, *, in_b
         private = Journal(evidence.cluster.root, evidence.cluster.name).folder
         for warning in withhold_unfit_outputs(result.folder, private / "withheld" / result.folder.name):
             say(mask(warning), err=True)
-    write_summary(result, console)
-    _write_reports(result.folder, console, indexes=not in_batch)  # before sealing, so that they are signed
+    write_summary(result, evidence, console)
+    _write_reports(evidence, console)  # before sealing, so that they are signed
     console.run_finished(result)
     outcome = evidence.run_ended(result)
+    if not in_batch:
+        _update_indexes(result.folder, console)
     console.line(f"record: {outcome}", even_if_quiet=evidence.trouble is not None)
     if in_batch and not (result.folder / SIGNATURE).exists():  # a batch discards the console's output
         say(f"warning: {os.path.relpath(result.folder)}: {outcome}", err=True)
@@ -289,17 +291,13 @@ def seal_run(result: RunResult, evidence: RunRecorder, console: Console, *, in_b
         console.line(f"report: {os.path.relpath(report)}")
 
 
-def _write_reports(folder: Path, console: Console, indexes: bool) -> None:
-    """Write the notebook pages, the report, and the run indexes for this cluster and for all clusters.
-
-    The run's result does not depend on these files.
-    """
-    from swarmbook.record.index import update_indexes
+def _write_reports(evidence: RunRecorder, console: Console) -> None:
+    """Write the notebook pages and the report. The run's result does not depend on these files."""
     from swarmbook.record.notebook_page import write_notebooks
     from swarmbook.record.report import write_report
-    from swarmbook.record.runs import RUN_FOLDER_NAME
     from swarmbook.record.sections import SIGNATURE_PENDING
 
+    folder = evidence.folder
     try:
         write_notebooks(folder)
     except Exception as error:
@@ -307,20 +305,29 @@ def _write_reports(folder: Path, console: Console, indexes: bool) -> None:
         console.note(f"the notebooks' pages could not be written: {error}")
     try:
         # The report cannot show the signature, because the folder is signed later, with the report in it.
-        write_report(folder, signature=SIGNATURE_PENDING)
-        if indexes and RUN_FOLDER_NAME.fullmatch(folder.name):
-            update_indexes(folder.parent)
+        write_report(folder, signature=SIGNATURE_PENDING, destination=evidence.destination)
     except Exception as error:
         log.debug("report of %s", folder, exc_info=True)
         console.note(f"the report could not be written: {error}")
 
 
-def write_summary(result: RunResult, console: Console) -> None:
-    """Write the run's progress to ``summary.json``."""
+def _update_indexes(folder: Path, console: Console) -> None:
+    from swarmbook.record.index import update_indexes
+    from swarmbook.record.runs import RUN_FOLDER_NAME
+
     try:
-        write_atomic(
-            result.folder / "summary.json", json.dumps(mask_data(result.to_json(), keys=False), indent=1) + "\n"
-        )
+        if RUN_FOLDER_NAME.fullmatch(folder.name):
+            update_indexes(folder.parent)
+    except Exception as error:
+        log.debug("index of %s", folder, exc_info=True)
+        console.note(f"the index of runs could not be written: {error}")
+
+
+def write_summary(result: RunResult, evidence: RunRecorder, console: Console) -> None:
+    """Write the run's progress to ``summary.json``."""
+    text = json.dumps(mask_data(result.to_json(), keys=False), indent=1) + "\n"
+    try:
+        write_atomic(evidence.folder / "summary.json", text)
     except OSError as error:  # for example a full disk; the result is still returned and shown
         console.note(f"summary.json could not be written: {error}")
 

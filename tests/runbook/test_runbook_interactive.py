@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import nbformat
 import pytest
@@ -16,6 +17,9 @@ from jupyter_client.manager import KernelManager, start_new_kernel
 
 from swarmbook.model import states
 from swarmbook.model.phases import PHASES
+from swarmbook.record.audit import audit
+from swarmbook.record.audit_all import audit_all
+from swarmbook.record.reader import read_record
 
 ROOT = Path(__file__).parents[2]
 NUMBER, NOTEBOOK = "00", "00_start_here.ipynb"
@@ -35,20 +39,25 @@ def root(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def run_cell(root: Path) -> Iterator[Callable[[str], str]]:
-    """Return a function that runs a cell and returns its status."""
+def kernel(root: Path) -> Iterator[tuple[KernelManager, Any]]:
     env = {**os.environ, "JPY_SESSION_NAME": f"notebooks/{NOTEBOOK}", "SWARMBOOK_HOME": str(root), "SWARMBOOK_BOARD": "off"}  # fmt: skip
-    manager: KernelManager
     manager, client = start_new_kernel(kernel_name="python3", env=env, cwd=str(root / "notebooks"))
+    yield manager, client
+    client.stop_channels()
+    if manager.has_kernel:
+        manager.shutdown_kernel()
+
+
+@pytest.fixture
+def run_cell(kernel: tuple[KernelManager, Any]) -> Callable[[str], str]:
+    """Return a function that runs a cell and returns its status."""
+    _, client = kernel
 
     def run(source: str) -> str:
         return str(client.execute_interactive(source, timeout=120, output_hook=lambda _: None)["content"]["status"])
 
     assert run(WITHOUT_LAB_REQUIREMENTS) == "ok"
-    yield run
-    client.stop_channels()
-    if manager.is_alive():
-        manager.shutdown_kernel()
+    return run
 
 
 @pytest.mark.slow
@@ -64,8 +73,8 @@ def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[
     assert run_cell(picture) == "ok"
     assert run_cell("answer = 6 * 7\nprint('is', 'it')\nanswer") == "ok"
     (run,) = (root / "runs" / "lab").glob("2*")
-    assert json.loads((run / "summary.json").read_text())["status"] == states.RUNNING
-    assert run_cell(bootstrap) == "ok", "opening the book again seals the record"
+    assert run_cell(bootstrap) == "ok", "opening the book again ends the record"
+    assert not list(root.glob("clusters/.records/lab/drafts/*"))
 
     summary = json.loads((run / "summary.json").read_text())
     assert (summary["status"], summary["exit_code"]) == (states.PARTIAL, 1)
@@ -84,23 +93,42 @@ def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[
     assert pictures and "text/html" in pictures[0].data
     assert "ZeroDivisionError" in str(kept.cells) and "42" in str(kept.cells[-1].outputs)
     assert [output.text for output in kept.cells[-1].outputs if output.output_type == "stream"] == ["is it\n"]
-    audit = subprocess.run(
-        [sys.executable, "-m", "swarmbook", "audit", str(run)], env={**os.environ, "SWARMBOOK_HOME": str(root)}, capture_output=True, text=True
-    )  # fmt: skip
-    assert audit.returncode == 0, audit.stdout + audit.stderr
+    assert audit(run, root).exit_code == 0
     assert "BY HAND" in (run / "report.html").read_text()
 
 
 @pytest.mark.slow
-def test_the_record_is_sealed_when_the_kernel_exits(
-    root: Path, run_cell: Callable[[str], str], until: Callable[..., object]
+@pytest.mark.needs("ssh-keygen")
+def test_a_killed_kernel_loses_only_the_cell_in_progress(
+    root: Path, kernel: tuple[KernelManager, Any], run_cell: Callable[[str], str], until: Callable[..., object]
 ) -> None:
     cells = [cell.source for cell in nbformat.read(root / "notebooks" / NOTEBOOK, 4).cells if cell.cell_type == "code"]
-    for source in cells[:4]:
+    for source in cells[:3]:
         assert run_cell(source) == "ok"
-    run_cell("exit()")
     (run,) = (root / "runs" / "lab").glob("2*")
-    until((run / "manifest.json").exists, timeout=60)
+    assert (audit(run, root).exit_code, audit(run, root).status) == (0, states.PARTIAL)
+    first_version = shutil.copytree(run, root / "first")
+    assert run_cell("1 / 0") == "error"
+    assert (audit(run, root).status, len(read_record(run).failures)) == (states.FAILED, 1)
+    for source in ("1 / 1", *cells[3:]):
+        assert run_cell(source) == "ok"
+    assert audit(run, root).notes == ()
+
+    manager, client = kernel
+    client.execute(f"open({str(root / 'started')!r}, 'w').close(); __import__('signal').pause()")
+    until((root / "started").exists)
+    manager.shutdown_kernel(now=True)
+    (report,) = audit_all(run.parent, root).reports
+    assert (report.exit_code, report.status, len(report.notes)) == (0, states.COMPLETED, 1)
+    record = read_record(run)
+    statuses = [step.status for step in record.steps]
+    assert statuses == [states.COMPLETED, states.FAILED] + [states.COMPLETED] * (len(cells) - 2)
+    assert not record.failures and (run / "report.html").exists()
+    assert (run / "ledger.jsonl").read_bytes().startswith((first_version / "ledger.jsonl").read_bytes())
+
+    shutil.rmtree(run)
+    first_version.rename(run)
+    assert audit(run, root).exit_code == 1, "an earlier version cannot replace the latest"
 
 
 @pytest.mark.long
