@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from swarmbook.base.markup import Markup, join_markup, tag
+from swarmbook.base.markup import Markup, tag
 from swarmbook.base.secrets import mask, mask_data
 from swarmbook.base.text import format_count
 from swarmbook.model.change import Change
@@ -13,6 +13,7 @@ from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.results import Counts, RecordedChange
 from swarmbook.model.step_output import STEP_MIME, StepOutput
 from swarmbook.model.transcript import Command
+from swarmbook.render.change_table import COLUMNS, change_rows, folded_changes, listed_rows
 from swarmbook.render.changes import hosts_by_change, sentence
 from swarmbook.render.commands import as_html
 from swarmbook.render.drawing import as_image
@@ -72,10 +73,20 @@ class StepResult:
             parts.append(f"{first_line} ({', '.join(hosts)})")
         return f"{format_count(len(self.changes), 'change')}: {'; '.join(parts)}."
 
-    def _details(self) -> list[str]:
-        """Return the descriptions that have more lines than the summary shows, such as a diff."""
-        changes = hosts_by_change(self.changes).items()
-        return [mask(f"{', '.join(hosts)}: {description}") for description, hosts in changes if "\n" in description]
+    def _changes_text(self) -> str:
+        if not self.changes:
+            return self.summary()
+        table = Table(COLUMNS, change_rows(map(_to_recorded_change, self.changes)))
+        return f"{format_count(len(self.changes), 'change')}:\n{table.to_text()}\n"
+
+    def _changes_html(self) -> Markup:
+        if not self.changes:
+            return tag("p", mask(self.summary()))
+        changes = [_to_recorded_change(change) for change in self.changes]
+        page = tag("p", f"{format_count(len(changes), 'change')}:") + Table(COLUMNS, change_rows(changes)).to_html()
+        if routine := folded_changes(changes):
+            page += tag("details", tag("summary", "Routine changes"), Table(COLUMNS, listed_rows(routine)).to_html())
+        return Markup(page)
 
     def output(self) -> StepOutput:
         """Return the result as structured data, which the run and its record read from the cell's output."""
@@ -94,11 +105,11 @@ class StepResult:
         )
 
     def __repr__(self) -> str:
-        return mask("\n".join([self.summary(), *self._details(), self.table.to_text()]))
+        return mask("\n".join([self._changes_text(), self.table.to_text()]))
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         picture = as_image(mask(self.picture)) if self.picture else ""
-        page = tag("p", mask(self.summary())) + join_markup(tag("pre", text) for text in self._details())
+        page = self._changes_html()
         page += Markup(self.table.to_html()) + as_html(self.commands, picture)
         return {
             "text/plain": repr(self),

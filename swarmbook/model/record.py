@@ -41,6 +41,7 @@ class Approved:
         by: The approver.
         how: ``typed``, ``--yes``, ``--approve DIGEST`` or ``signature``.
         what: The approved changes, one line each.
+        signed: When the approver signed, in ISO format and UTC; empty if the approval does not say.
     """
 
     time: str
@@ -48,6 +49,7 @@ class Approved:
     by: str
     how: str
     what: tuple[str, ...]
+    signed: str = ""
 
 
 @dataclass(frozen=True)

@@ -179,6 +179,26 @@ class StepRecord:
         """Whether the step completed without carrying out any of its checks."""
         return not self.changes and {check.result for check in self.checked} == {"not tested"}
 
+    @property
+    def has_passed_check(self) -> bool:
+        """Whether the step compared at least one value with success. A summary has only the number of checks."""
+        if not self.checked:
+            return self.checks > self.failed
+        return any(check.result == "ok" for check in self.checked)
+
+    @property
+    def made(self) -> tuple[RecordedChange, ...]:
+        """The planned changes that the step reported as applied."""
+        # If a cell caught an error, the record does not say which of its steps stopped.
+        if self.status == states.COMPLETED and self.changes < len(self.planned):
+            return ()
+        return self.planned[: self.changes]
+
+    @property
+    def attempted(self) -> tuple[RecordedChange, ...]:
+        """The other planned changes. They may have been applied in full, in part, or not at all."""
+        return self.planned[len(self.made) :]
+
     def to_json(self) -> dict[str, Any]:
         """Return the counts for ``summary.json``. The details are in the ledger and the notebook."""
         names = ("number", "chapter", "title", "status", "hosts", "changes", "checks", "failed", "seconds")
@@ -216,10 +236,12 @@ def count_changes(steps: Iterable[StepRecord], noun: bool = True) -> str:
     steps = list(steps)
     count = sum(step.changes for step in steps)
     known = format_count(count, "change") if noun else f"{count:,}"
+    if attempted := sum(len(step.attempted) for step in steps):
+        known += f" + {attempted:,} attempted"
     if not any(step.unknown_effects for step in steps):
         return known
     unknown = "unknown effects" if noun else "unknown"
-    return f"{known} + {unknown}" if count else unknown
+    return f"{known} + {unknown}" if count or attempted else unknown
 
 
 def unknown_effects_flag(steps: Iterable[StepRecord]) -> dict[str, bool]:

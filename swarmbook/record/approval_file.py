@@ -1,7 +1,7 @@
 """The file that holds an approver's signature of a plan, and the limits of that approval.
 
-The file is an SSH signature. If the approval has limits, one line of JSON precedes it, and the signed message is the
-plan followed by that line.
+The file has one line of JSON with the time and the limits, and then an SSH signature of the plan followed by that line.
+In releases up to 0.4.0, the line has no time, and an approval without limits has no such line.
 """
 
 from __future__ import annotations
@@ -29,25 +29,29 @@ class Limits:
     Args:
         once: A random ID if the approval is for one run. It tells repeated approvals of the same plan apart.
         expires: The latest time at which a run may start.
+        signed: The time of signing, by the approver's clock. It limits nothing, but is signed with the limits.
     """
 
     once: str = ""
     expires: datetime | None = None
+    signed: datetime | None = None
 
     def encode(self) -> bytes:
-        """Return the first line of the approval's file; empty if there are no limits."""
+        """Return the first line of the approval's file; empty if there is nothing to state."""
         if self == Limits():
             return b""
-        expires = self.expires.isoformat() if self.expires else None
-        return json.dumps({"once": self.once, "expires": expires}).encode() + b"\n"
+        data = {"once": self.once, "expires": self.expires.isoformat() if self.expires else None}
+        if self.signed:
+            data["signed"] = self.signed.isoformat()
+        return json.dumps(data).encode() + b"\n"
 
     @classmethod
     def of(cls, content: bytes) -> Limits:
         """Read the limits in an approval's file, without verifying them. A damaged line fails verification later."""
         try:
             data = json.loads(content.partition(b"\n")[0])
-            expires = datetime.fromisoformat(data["expires"]).astimezone(timezone.utc) if data["expires"] else None
-            return cls(bytes.fromhex(data["once"]).hex(), expires)
+            once = bytes.fromhex(data["once"]).hex()
+            return cls(once, expires=_parse_time(data["expires"]), signed=_parse_time(data.get("signed")))
         except (ValueError, LookupError, TypeError, OverflowError, RecursionError):
             return cls()
 
@@ -57,6 +61,10 @@ class Limits:
         if self.expires:
             phrases.append(f"until {self.expires:%Y-%m-%d %H:%M:%S} UTC")
         return phrases
+
+
+def _parse_time(text: str | None) -> datetime | None:
+    return datetime.fromisoformat(text).astimezone(timezone.utc) if text else None
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
@@ -39,6 +40,7 @@ def sign_approval(file: Path, plan: Plan, signing: SigningKey, limits: Limits) -
     Raises:
         UsageError: No personal key is available, or it cannot sign.
     """
+    limits = replace(limits, signed=datetime.now(timezone.utc).replace(microsecond=0))
     try:
         if not signing.is_personal:
             raise CannotSign("no personal key was given, and the cluster's key is shared by all operators")
@@ -162,7 +164,8 @@ def audit_approvals(record: Record, operator: SignatureInfo, policy: Policy) -> 
             )
         _audit_limits(approval.limits, record, began, policy)
         by = f"by {verdict.principal}, {verdict.key}" if verdict.principal else f"by {verdict.key}, not checked"
-        lines.append(", ".join([by, *approval.limits.describe()]))
+        signed = [f"signed {approval.limits.signed:%Y-%m-%d %H:%M:%S} UTC"] if approval.limits.signed else []
+        lines.append(", ".join([by, *signed, *approval.limits.describe()]))
         independent |= _is_second_person(verdict, operator)
     if files and (record.modules or record.edited_files):
         _audit_code(record)

@@ -76,6 +76,13 @@ def read_header(folder: Path) -> dict[str, Any]:
     return header if isinstance(header, dict) else {}
 
 
+def attribution(header: Mapping[str, Any]) -> dict[str, str]:
+    """Return the operator and the reason in a ledger's first event. The operator is the signer, or else the login."""
+    user = header.get("sudo_user") or header.get("user")
+    login = f"{user}@{header.get('hostname', '')}" if user else ""
+    return {"operator": str(header.get("signer") or login), "reason": str(header.get("reason") or "")}
+
+
 def links_of(header: Mapping[str, Any], *, in_store: bool = False) -> list[dict[str, Any]]:
     """Return the links in a ledger's first event. The runs in ``stored`` are expected only in the store."""
     links = [header.get("before")]

@@ -187,7 +187,8 @@ def _file_entity(name: str, size: int | None) -> Entity:
 def _describe_counts(part: Record | NotebookRecord) -> str:
     checks = sum(step.checks for step in part.steps)
     failed = sum(step.failed for step in part.steps)
-    return f"{format_count(len(part.steps), 'step')}, {format_count(part.changes, 'change')}, {format_count(checks, 'check')}, of which {failed} failed"
+    started = sum(step.status not in states.NOT_STARTED_STATES for step in part.steps)
+    return f"{format_count(started, 'step')}, {format_count(part.changes, 'change')}, {format_count(checks, 'check')}, of which {failed} failed"
 
 
 def _action_status(status: str, error: str) -> Entity:

@@ -29,7 +29,7 @@ from swarmbook.model.plan import Approval, PinnedFiles, Plan
 from swarmbook.model.results import unknown_effects_flag
 from swarmbook.record import environment
 from swarmbook.record.approval_file import SignedApproval
-from swarmbook.record.chain import links_to_earlier_runs
+from swarmbook.record.chain import attribution, links_to_earlier_runs
 from swarmbook.record.journal import Journal
 from swarmbook.record.kernel_report import KernelReport
 from swarmbook.record.manifest import seal
@@ -142,6 +142,8 @@ class RunRecorder:
         self.signing = signing
         self.parent = parent
         self.note = note
+        #: The operator and the reason, for the summary.
+        self.attribution: dict[str, str] = {}
         self.ledger = Ledger(self.folder)
         self.trouble: SwarmbookError | None = None
         self._nodes: dict[str, dict[str, str]] = {"host_keys": {}, "addresses": {}}
@@ -215,10 +217,11 @@ class RunRecorder:
             fields["stored"] = list(self._stored_runs)
         if self.parent is not None:
             fields["parent"] = asdict(self.parent.link())
+        fields |= run_context(root)
+        self.attribution = attribution(fields)
         self._append(
             "run",
             **fields,
-            **run_context(root),
             parameters=parameters,
             chapters=sources,
             **{"host_keys": {}, "addresses": {}, **self._changed_nodes()},
@@ -278,7 +281,8 @@ class RunRecorder:
         signer = approval.signer
         by = f"{signer.principal} ({signer.key})" if signer.principal else signer.key
         what = ["the whole plan", *approval.limits.describe()]
-        self._append("approval", word="", by=by, how="signature", what=what, digest=digest, file=name)
+        signed = approval.limits.signed.isoformat() if approval.limits.signed else ""
+        self._append("approval", word="", by=by, how="signature", what=what, digest=digest, file=name, signed=signed)
 
     def notebook_began(self, chapter: NotebookJob) -> None:
         if chapter.own is not None:

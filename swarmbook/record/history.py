@@ -13,7 +13,6 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.text import format_count, format_hosts
-from swarmbook.model import states
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.record import Record
 from swarmbook.record.approval_file import read_approval
@@ -245,9 +244,10 @@ def _approvers(folder: Path, when: datetime, signers: Sequence[Path]) -> Iterato
 def _describe_changes(record: Record) -> str:
     hosts: dict[str, list[str]] = {}
     for step in record.steps:
-        for change in step.planned:
-            prefix = "" if step.status == states.COMPLETED else "attempted: "
-            hosts.setdefault(prefix + change.sentence, []).append(change.host)
+        for change in step.made:
+            hosts.setdefault(change.sentence, []).append(change.host)
+        for change in step.attempted:
+            hosts.setdefault(f"attempted: {change.sentence}", []).append(change.host)
     parts = [f"{what} ({format_hosts(where)})" for what, where in hosts.items()]
     if not parts and record.changes:
         parts = [format_count(record.changes, "change")]

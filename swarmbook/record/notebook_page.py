@@ -13,11 +13,8 @@ from urllib.parse import quote
 from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.secrets import mask
-from swarmbook.model import states
-from swarmbook.model.results import StepRecord
-from swarmbook.model.step_output import read_outputs
-from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed_notebook
-from swarmbook.record.page import collapsible, format_duration, html_page, muted, status_badge
+from swarmbook.record.notebooks import PARAMETER_TAGS, read_executed_notebook, recorded_step
+from swarmbook.record.page import collapsible, format_duration, html_page, muted, step_badge
 from swarmbook.record.rich_text import clean_html, image_type, image_url, latex_html, markdown_html
 
 _TERMINAL_SEQUENCE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
@@ -96,11 +93,8 @@ def _code_cell_html(cell: Any, file: str) -> Markup:
     if set(tags) & set(PARAMETER_TAGS):
         return collapsible("Parameters" if "parameters" in tags else "Parameters of this run", "", source)
     metadata = cell.metadata.get("papermill", {})
-    status = str(metadata.get("status") or states.NOT_RUN)
-    shown = read_outputs(cell.outputs)
-    step = StepRecord("", "", "", status, checked=shown.checks).with_counts(shown.counts)
     badge = (
-        status_badge(status, [step]),
+        step_badge(recorded_step(cell, number="", chapter="", title="")),
         f" {format_duration(float(metadata['duration']))}" if metadata.get("duration") else "",
     )
     return join_markup((source, muted(join_markup(badge)), outputs_html(cell.outputs, file)), "\n")

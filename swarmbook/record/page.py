@@ -44,6 +44,13 @@ def status_badge(status: str, steps: Iterable[StepRecord] = ()) -> Markup:
     return tag("span", f"{sign} {text if kind != 'good' else 'ok'}", class_=f"mark {kind}")
 
 
+def step_badge(step: StepRecord) -> Markup:
+    """Render a step's status. Only a step that passed a check gets a tick."""
+    if status_style(step.status, [step])[0] == "good" and not step.has_passed_check:
+        return tag("span", "· done", class_="mark muted")
+    return status_badge(step.status, [step])
+
+
 def result_badge(good: bool, text: str) -> Markup:
     """Render text after a tick or a cross."""
     if good:

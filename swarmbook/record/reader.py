@@ -344,10 +344,8 @@ class _RecordBuilder:
         self._materials[material.host, material.kind, material.name] = material
 
     def _handle_approval(self, event: Event) -> None:
-        time, word, by, how = (str(event.get(key) or "") for key in ("time", "word", "by", "how"))
-        self._approvals.append(
-            Approved(time=time, word=word, by=by, how=how, what=tuple(str(line) for line in event.get("what") or ()))
-        )
+        texts = {key: str(event.get(key) or "") for key in ("time", "word", "by", "how", "signed")}
+        self._approvals.append(Approved(**texts, what=tuple(str(line) for line in event.get("what") or ())))
 
     def _handle_failure(self, event: Event) -> None:
         if event.get("what") == ledger.TORN:

@@ -12,8 +12,11 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
+from swarmbook.model import states
 from swarmbook.model.record import Record
+from swarmbook.model.registry import PHASES, Kind
 from swarmbook.record import sections
+from swarmbook.record.changes_section import changes_section
 from swarmbook.record.page import format_utc, html_page
 from swarmbook.record.pictures import timeline_rows
 from swarmbook.record.reader import read_record
@@ -33,13 +36,13 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     """
     cluster = str(record.parameters.get("cluster") or record.cluster or record.folder.parent.name)
     signature = signature or "unsigned"
-    has_cluster = record.host_keys or len(record.paths) < len(record.chapters) or not record.chapters
     parts: dict[str, tuple[str, Markup]] = {
+        "changes": ("Changes", changes_section(record.steps)),
         "results": ("Results", sections.results_section(record)),
-        "difference": ("Changes since the last run", sections.comparison_section(record, before)),
+        "difference": ("Comparison with the last run", sections.comparison_section(record, before)),
         "approval": ("Plan and approval", sections.approval_section(record)),
         "timeline": ("Timeline", timeline_rows(record)),
-        "topology": ("Topology", TOPOLOGY.load()(record) if has_cluster else Markup("")),
+        "topology": ("Topology", TOPOLOGY.load()(record) if _shows_complete_cluster(record) else Markup("")),
         "checks": ("Checks", sections.checks_section(record)),
         "steps": ("Steps and commands", sections.steps_section(record)),
         "parameters": ("Parameters", sections.parameters_section(record)),
@@ -53,6 +56,20 @@ def report_html(record: Record, *, before: Record | None = None, signature: str 
     skip = tag("a", "Skip to the checks", class_="skip", href="#checks")
     page = join_markup((skip, tag("header", *top, links), tag("main", "\n", body, "\n")), "\n")
     return mask(html_page(f"{record.status}: run of {cluster}, {format_utc(record.began)}", page))
+
+
+def _shows_complete_cluster(record: Record) -> bool:
+    """Tell whether the run left a cluster with all components. The diagram has every component of the parameters."""
+    last_component = max(phase.number for phase in PHASES.values() if phase.component)
+    for chapter in reversed(record.reached):
+        if chapter.number not in PHASES or chapter.number < last_component:
+            continue
+        if PHASES[chapter.number].kind is Kind.TEARDOWN:
+            return False
+        checked_cluster = chapter.number > last_component and any(step.checks for step in chapter.steps)
+        if chapter.status == states.COMPLETED or checked_cluster:
+            return True
+    return False
 
 
 def write_report(

@@ -13,9 +13,10 @@ from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.text import format_count, format_hosts
 from swarmbook.model import states
 from swarmbook.model.checks import Check, alike
-from swarmbook.model.record import Record
+from swarmbook.model.record import Approved, Record
 from swarmbook.model.results import StepRecord, count_changes
 from swarmbook.model.transcript import Command
+from swarmbook.record.changes_section import step_changes
 from swarmbook.record.diff import ChangeKind, Difference, compare
 from swarmbook.record.outputs import output_files
 from swarmbook.record.page import (
@@ -27,6 +28,7 @@ from swarmbook.record.page import (
     result_badge,
     status_badge,
     status_style,
+    step_badge,
     table,
     value_table,
 )
@@ -97,6 +99,8 @@ def _describe_counts(record: Record) -> str:
     words = f"{format_count(total, 'check')}, {record.failed} failed"
     if record.status == states.COMPLETED and not record.failed:
         words = f"All {format_count(total, 'check')} passed" if total else "No checks"
+        if untested := sum(check.result == "not tested" for _, check in record.checks):
+            words = f"{format_count(total - untested, 'check')} passed, {untested} not tested"
     return (
         f"{words}; {count_changes(record.steps)}"
         + (f"; {format_count(missed, 'notebook')} not run" if missed else "")
@@ -216,7 +220,7 @@ def _changed_checks(differences: Sequence[Difference]) -> Markup:
 
 
 def approval_section(record: Record) -> Markup:
-    """Return the section on the run's approved plan, its approvers, and each step's planned changes.
+    """Return the section on the run's approved plan and its approvers.
 
     The section is empty if none of this is known.
     """
@@ -235,7 +239,7 @@ def approval_section(record: Record) -> Markup:
             (
                 "",
                 (
-                    approval.time[:19],
+                    _approval_time(approval),
                     approval.by,
                     tag("span", approval.word, class_="mark"),
                     code(_shorten_method(approval.how)),
@@ -246,16 +250,14 @@ def approval_section(record: Record) -> Markup:
         ]
         parts += [tag("h3", "Approved"), table(("time", "user", "confirmation", "method", "changes"), rows)]
     if record.plan is None and any(step.planned for step in record.steps):
-        parts.append(tag("p", "There was no plan. The steps decided on these changes as they ran."))
-    for step in record.steps:
-        if step.planned:
-            hosts: dict[str, list[str]] = {}
-            for change in step.planned:
-                hosts.setdefault(change.sentence, []).append(change.host)
-            body = table(("hosts", "change"), (("", (format_hosts(where), what)) for what, where in hosts.items()))
-            count = tag("span", format_count(len(step.planned), "change"))
-            parts.append(collapsible(f"{step.number} {step.heading}", count, body, printed=True))
+        parts.append(tag("p", "There was no plan. The steps decided on their changes as they ran."))
     return join_markup(parts)
+
+
+def _approval_time(approval: Approved) -> str:
+    """Return when the approver acted. A signature precedes the run, so its ledger event has a later time."""
+    time = approval.signed if approval.how == "signature" else approval.time
+    return f"{time[:19].replace('T', ' ')} UTC" if time else "not recorded"
 
 
 def _shorten_method(how: str) -> str:
@@ -310,6 +312,8 @@ def _passed_badge(checks: Sequence[Check]) -> Markup:
     untested = sum(check.result == "not tested" for check in checks)
     if untested == len(checks):
         return tag("span", "not tested", class_="muted")
+    if not any(check.result == "ok" for check in checks):
+        return tag("span", format_count(len(checks) - untested, "note"), class_="muted")
     return result_badge(True, f"{len(checks) - untested} ok" + (f", {untested} not tested" if untested else ""))
 
 
@@ -357,9 +361,9 @@ def _step_html(step: StepRecord, budget: _CharacterBudget) -> Markup:
         format_duration(step.seconds),
     ]
     tail = join_markup(tag("span", text) for text in counts if text)
-    summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary else ""
-    heading = join_markup((step.heading, status_badge(step.status, [step])), " ")
-    body = join_markup((summary, _commands_html(step.commands, budget)))
+    summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary and not step.planned else ""
+    heading = join_markup((step.heading, step_badge(step)), " ")
+    body = join_markup((summary, step_changes(step), _commands_html(step.commands, budget)))
     return collapsible(heading, tail, body, printed=True)
 
 
@@ -407,7 +411,7 @@ def parameters_section(record: Record) -> Markup:
     """Render the parameters, collapsed because there are many and few readers need them."""
     values = dict(sorted(record.parameters.items()))
     return collapsible(
-        "Values used by the notebooks", format_count(len(values), "parameter"), value_table(values), printed=True
+        "Values passed to the notebooks", format_count(len(values), "parameter"), value_table(values), printed=True
     )
 
 

@@ -91,8 +91,8 @@ class Console:
     def step_finished(self, step: StepRecord) -> None:
         seconds = f"{step.seconds:.1f} s".rjust(8)
         mark = self._status_mark(step.status, [step])
-        if mark == self.ok_mark and step.untested:
-            mark = "not tested"
+        if mark == self.ok_mark and not step.has_passed_check:
+            mark = "not tested" if step.untested else "done"
         title = truncate(step.heading, _TITLE_WIDTH, self.ellipsis)
         acted = step.hosts or step.changes or step.checks or step.unknown_effects
         columns = [

@@ -325,7 +325,7 @@ def _update_indexes(folder: Path, console: Console) -> None:
 
 def write_summary(result: RunResult, evidence: RunRecorder, console: Console) -> None:
     """Write the run's progress to ``summary.json``."""
-    text = json.dumps(mask_data(result.to_json(), keys=False), indent=1) + "\n"
+    text = json.dumps(mask_data(result.to_json() | evidence.attribution, keys=False), indent=1) + "\n"
     try:
         write_atomic(evidence.folder / "summary.json", text)
     except OSError as error:  # for example a full disk; the result is still returned and shown
