@@ -19,6 +19,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.terminal import say
 from swarmbook.model import states
 from swarmbook.params.standalone import is_standalone
+from swarmbook.params.user_notebooks import NOTEBOOK_KEY_PREFIX
 from swarmbook.record.index import update_indexes
 from swarmbook.runner.console import Console
 from swarmbook.runner.shared import SharedRunner, shared_runner
@@ -27,7 +28,12 @@ from swarmbook.state.cluster import Cluster
 
 @dataclass(frozen=True)
 class InputResult:
-    """The result of one input. ``folder`` is its record, or None if its run did not start."""
+    """The result of one input.
+
+    Args:
+        folder: Its record, or None if its run did not start.
+        unused: The names of its values that the notebook overwrote.
+    """
 
     input: str
     status: str
@@ -35,6 +41,8 @@ class InputResult:
     seconds: float = 0.0
     folder: Path | None = None
     error: str = ""
+    warnings: tuple[str, ...] = ()
+    unused: tuple[str, ...] = ()
 
 
 def can_run_in_parallel(session: Session) -> bool:
@@ -93,6 +101,8 @@ def _run_session(name: str, session: Session, shared: SharedRunner) -> InputResu
         seconds=round(time.monotonic() - began, 1),
         folder=run.folder,
         error="\n".join(failure.text() for failure in record.failures),
+        warnings=tuple(step.warning for step in record.steps if step.warning),
+        unused=tuple(key.removeprefix(NOTEBOOK_KEY_PREFIX) for key in record.unused_parameters),
     )
 
 

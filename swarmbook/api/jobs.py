@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 from swarmbook.base.secrets import resolve_existing
 from swarmbook.model.change import typed
@@ -13,8 +14,10 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
 from swarmbook.model.results import NotebookJob
 from swarmbook.params import Params
+from swarmbook.params.annotations import annotation_warning
 from swarmbook.params.launch import LaunchOptions
 from swarmbook.params.notebook_secrets import register_notebook_secrets, secret_warnings
+from swarmbook.params.overwritten import has_parameters_cell, overwritten_parameters, overwritten_warning
 from swarmbook.params.user_notebooks import notebook_values, stored_values, uses_parameter
 from swarmbook.state.cluster import Cluster
 
@@ -54,13 +57,29 @@ def build_job(
             warnings.append(kernel.warning)
         exempt_names_from_masking([cluster.name, job.number, job.notebook])
         secrets = tuple(resolve_existing(name, reference) for name, reference in launch.secrets.items())
-        job = replace(job, kernel=kernel.name, secrets=secrets)
+        overwritten = overwritten_parameters(notebook, [*given, *launch.secrets])
+        warnings += _injection_warnings(notebook, given, overwritten)
+        job = replace(job, kernel=kernel.name, secrets=secrets, overwritten=overwritten)
     # Resolve the secrets now, so that a missing secret fails early and the values are masked in all later output.
     for name, declared in notebook.parameters.items():
         reference = given.get(name, declared.default)
         if declared.secret and reference != "generate":
             cluster.secret(name, reference)
     return replace(job, warnings=tuple(warnings))
+
+
+def _injection_warnings(notebook: UserNotebook, given: Mapping[str, Any], overwritten: Mapping[str, int]) -> list[str]:
+    warnings = []
+    if (given or overwritten) and not has_parameters_cell(notebook):
+        warnings.append(
+            f"warning: {notebook.path.name} has no cell with the tag 'parameters'; tag the cell of defaults"
+        )
+    for name, cell in overwritten.items():
+        warnings.append(f"warning: {notebook.path.name}: {overwritten_warning(name, cell)}")
+    for name, declared in notebook.parameters.items():
+        if warning := annotation_warning(name, declared.annotation, given.get(name)):
+            warnings.append(warning)
+    return warnings
 
 
 def add_confirmations(jobs: dict[str, NotebookJob], plan: Plan, *, last_number: str) -> None:

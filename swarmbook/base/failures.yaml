@@ -17,9 +17,10 @@ parameters-wrong:
 parameters-not-read:
   title: The parameter file cannot be read
   codes: [parameters-not-read]
-  means: The file does not exist, is unreadable or too large, or is not Unicode text. Paths are relative to the current directory.
+  means: swarmbook stopped at this problem in its input, before it ran anything.
   fix: |
-    Check the path: `ls params/`. For sample files, run `swarmbook init mybook`.
+    If the message names a line, correct that line. The file must be Unicode text.
+    If the file was not found, check its path, which is relative to the current directory: `ls params/`. For sample files, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_missing_parameter_file_is_reported
 
 book-not-here:

@@ -7,12 +7,12 @@ import pandas
 COLUMNS = ["host", "exit_code", "stdout", "stderr"]
 
 
-class CommandOutput(pandas.DataFrame):
+class CommandOutput(pandas.DataFrame):  # type: ignore[misc]
     """A DataFrame that is displayed as the text that the commands printed. Frames derived from it are ordinary."""
 
     def __repr__(self) -> str:
         if list(self.columns) != COLUMNS:
-            return super().__repr__()
+            return str(super().__repr__())
         lines = []
         for host, exit_code, stdout, stderr in self.itertuples(index=False):
             lines.append(f"--- {host}: exit {exit_code} ---")

@@ -5,8 +5,11 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
+from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.render.drawing import as_image
+
+_WIDGET_HINT = "This form needs a running kernel. If you have reopened the notebook, run its cells again."
 
 
 def show_picture(svg: str, words: str) -> None:
@@ -20,8 +23,12 @@ def display(value: Any, **options: bool) -> None:
         from IPython import get_ipython
         from IPython.display import display as show
 
-        if get_ipython() is not None:
-            show(value, **options)
+        if get_ipython() is None:
+            return
+        # A widget lives in its kernel. In a reopened notebook, JupyterLab shows "model not found" in its place.
+        if hasattr(value, "model_id"):
+            show({"text/html": tag("small", _WIDGET_HINT), "text/plain": _WIDGET_HINT}, raw=True)
+        show(value, **options)
 
 
 class LivePicture:

@@ -79,14 +79,14 @@ class StepResult:
         table = Table(COLUMNS, change_rows(map(_to_recorded_change, self.changes)))
         return f"{format_count(len(self.changes), 'change')}:\n{table.to_text()}\n"
 
-    def _changes_html(self) -> Markup:
+    def _changes_html(self) -> str:
         if not self.changes:
             return tag("p", mask(self.summary()))
         changes = [_to_recorded_change(change) for change in self.changes]
         page = tag("p", f"{format_count(len(changes), 'change')}:") + Table(COLUMNS, change_rows(changes)).to_html()
         if routine := folded_changes(changes):
             page += tag("details", tag("summary", "Routine changes"), Table(COLUMNS, listed_rows(routine)).to_html())
-        return Markup(page)
+        return page
 
     def output(self) -> StepOutput:
         """Return the result as structured data, which the run and its record read from the cell's output."""

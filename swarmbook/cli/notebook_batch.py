@@ -8,6 +8,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -111,13 +112,18 @@ def _print_output(name: str, line: str) -> None:
 def _print_summary(results: Sequence[InputResult], inputs: Inputs) -> None:
     rows = []
     for result in results:
-        values = mask(", ".join(f"{name}={value!r}" for name, value in inputs[result.input].items()))
+        used = [f"{name}={value!r}" for name, value in inputs[result.input].items() if name not in result.unused]
+        values = mask(", ".join([*(f"{name} NOT USED" for name in result.unused), *used]))
         status = result.status.upper() if result.exit_code else result.status
+        if result.warnings:
+            status += f", {format_count(len(result.warnings), 'warning')}"
         report = os.path.relpath(result.folder / "report.html") if result.folder else ""
         rows.append([result.input, truncate(values, _VALUES_WIDTH), status, f"{result.seconds:.1f}", report])
     say("\n" + Table(["input", "values", "result", "seconds", "report"], rows).to_text(terminal_width()))
     for result in results:
         if result.error:
             say(f"\n{result.input}: {result.error}")
+    for warning in dict.fromkeys(chain.from_iterable(result.warnings for result in results)):
+        say(f"\nwarning: {warning}")
     completed = sum(not result.exit_code for result in results)
     say(f"\n{completed} of {format_count(len(results), 'input')} completed")

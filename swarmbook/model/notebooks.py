@@ -141,7 +141,7 @@ class DeclaredParameter:
         type_name: The type as it is written.
         default: The value in the cell; None if a plain notebook computes it.
         default_source: The default as it is written.
-        annotation: A plain notebook's type annotation, which is not enforced.
+        annotation: A plain notebook's type annotation.
     """
 
     type: Any
@@ -178,7 +178,7 @@ class UserNotebook:
         self.modules: list[Path] = []
         opened = self.is_plain
         for cell in self.cells:
-            for statement in self._statements(cell):
+            for statement in self.statements(cell):
                 if (imported := self._follow_imports(statement)) and not opened:
                     raise self.usage_error(
                         f"{imported} is imported before open_book, which adds the notebook's folder to the import path",
@@ -267,7 +267,8 @@ class UserNotebook:
             raise self.usage_error(f"syntax error: {error.msg}", unparsed, error.lineno, "correct the cell") from None
 
     @staticmethod
-    def _statements(cell: Cell) -> list[ast.stmt]:
+    def statements(cell: Cell) -> list[ast.stmt]:
+        """Parse a cell, which may use IPython syntax. A cell in another language has no statements."""
         try:
             return (cell.tree or _parse_ipython(cell.source)).body
         except SyntaxError:
@@ -278,7 +279,7 @@ class UserNotebook:
         statements: list[ast.stmt] = []
         for cell in self.cells:
             if "parameters" in cell.tags:
-                statements += self._statements(cell)
+                statements += self.statements(cell)
         for statement in statements:
             match statement:
                 case ast.AnnAssign(ast.Name(name), _, ast.expr() as value) | ast.Assign([ast.Name(name)], value):

@@ -123,6 +123,7 @@ class Record:
         checks_only: The steps of the user's notebooks were not allowed to apply changes.
         modules: The path and digest of each local module that a kernel executed.
         edited_files: The pinned files that differed from the plan when a notebook ended.
+        unused_parameters: The given values that a notebook overwrote before reading them. ``parameters`` omits these.
     """
 
     folder: Path
@@ -153,6 +154,7 @@ class Record:
     checks_only: bool = False
     modules: tuple[tuple[str, str], ...] = ()
     edited_files: tuple[str, ...] = ()
+    unused_parameters: Mapping[str, Any] = field(default_factory=dict)
 
     @property
     def operator(self) -> str:

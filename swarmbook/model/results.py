@@ -59,6 +59,7 @@ class NotebookJob:
         kernel: The kernel of a plain notebook; empty for the current interpreter.
         secrets: The parameters of a plain notebook that the executed copy must not show.
         warnings: The lines to print before anything is recorded.
+        overwritten: The parameters that a plain notebook assigns again before it reads them, with the cell's number.
     """
 
     path: Path
@@ -72,6 +73,7 @@ class NotebookJob:
     kernel: str = ""
     secrets: tuple[Secret, ...] = ()
     warnings: tuple[str, ...] = ()
+    overwritten: Mapping[str, int] = field(default_factory=dict)
 
     @classmethod
     def of(cls, notebook: UserNotebook, parameters: Mapping[str, Any]) -> NotebookJob:
@@ -326,6 +328,8 @@ class RunResult:
     exit_code: int
     seconds: float
     chapters: tuple[NotebookRecord, ...] = field(default=())
+    #: The operator and the reason.
+    attribution: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def steps(self) -> Iterable[StepRecord]:
@@ -362,5 +366,6 @@ class RunResult:
             "changes": self.changes,
             **unknown_effects_flag(self.steps),
             "folder": str(self.folder),
+            **self.attribution,
             "chapters": [chapter.to_json() for chapter in self.chapters],
         }

@@ -7,6 +7,7 @@ import re
 from typing import Any
 
 from swarmbook.model.notebooks import DeclaredParameter
+from swarmbook.params.annotations import expected_instead, literal_choices
 from swarmbook.params.user_notebooks import parse_papermill_value
 
 _ANNOTATED_TYPES = {
@@ -17,9 +18,9 @@ _ANNOTATED_TYPES = {
 _BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 
 
-def is_text(declared: DeclaredParameter | None) -> bool:
-    """Tell whether a parameter is a string, by its default or its annotation."""
-    return _type_name(declared) == "str"
+def accepts_empty_text(declared: DeclaredParameter | None) -> bool:
+    """Tell whether a parameter is a string, by its default or its annotation, and may be empty."""
+    return declared is not None and _type_name(declared) == "str" and not expected_instead(declared.annotation, "")
 
 
 def cell_value(text: str, declared: DeclaredParameter | None, *, decimal_comma: bool) -> Any:
@@ -28,7 +29,17 @@ def cell_value(text: str, declared: DeclaredParameter | None, *, decimal_comma: 
     Raises:
         ValueError: The text is invalid or ambiguous. The message says what to write instead.
     """
-    kind = _type_name(declared)
+    annotation = declared.annotation if declared else ""
+    for choice in literal_choices(annotation):
+        if text == str(choice):
+            return choice
+    value = _convert(text, _type_name(declared), decimal_comma)
+    if expected := expected_instead(annotation, value):
+        raise ValueError(f"write {expected}")
+    return value
+
+
+def _convert(text: str, kind: str, decimal_comma: bool) -> Any:
     # Excel saves a long ID as it displays it, such as 1.23457E+11.
     if kind in ("str", "int") and re.fullmatch(r"\d[.,]\d+E\+[1-9]\d", text):
         raise ValueError("the spreadsheet may have dropped digits; format the column as text, and export it again")
@@ -58,6 +69,8 @@ def cell_value(text: str, declared: DeclaredParameter | None, *, decimal_comma: 
 def _type_name(declared: DeclaredParameter | None) -> str:
     if declared is None:
         return ""
+    if choices := literal_choices(declared.annotation):
+        return type(choices[0]).__name__
     for word in re.findall(r"\w+", declared.annotation.lower()):
         if word in _ANNOTATED_TYPES:
             return _ANNOTATED_TYPES[word]

@@ -13,7 +13,7 @@ from typing import Any
 from swarmbook.base.inputs import BadInput, Problem, read_input
 from swarmbook.base.text import format_count
 from swarmbook.model.notebooks import UserNotebook
-from swarmbook.params.csv_cells import cell_value, is_text
+from swarmbook.params.csv_cells import accepts_empty_text, cell_value
 from swarmbook.params.papermill_values import MAX_BYTES, unreadable_values
 from swarmbook.params.user_notebooks import uses_parameter
 
@@ -138,7 +138,7 @@ def _row_values(line: int, cells: list[str], header: _Header, notebook: UserNote
     values = {}
     for name, cell in zip(header.names, cells):
         declared = notebook.parameters.get(name)
-        if name and (cell or is_text(declared)):
+        if name and (cell or accepts_empty_text(declared)):
             try:
                 values[name] = cell_value(cell, declared, decimal_comma=header.delimiter == ";")
             except ValueError as error:

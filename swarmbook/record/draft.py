@@ -67,7 +67,7 @@ class DraftRecorder(RunRecorder):
     def publish(self) -> None:
         """Copy the draft to the destination. All slow work precedes the first change there."""
         with tempfile.TemporaryDirectory(dir=self.destination.parent, prefix=".") as staging:
-            moves = []
+            moves: list[tuple[Path, Path]] = []
             for path in sorted(self.folder.rglob("*"), key=lambda path: path.name == manifest.FILE):
                 target = self.destination / path.relative_to(self.folder)
                 if path.is_file() and not (target.is_file() and target.read_bytes() == path.read_bytes()):

@@ -12,7 +12,7 @@ import shlex
 import socket
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict
 from functools import cache
 from importlib import metadata
@@ -182,7 +182,10 @@ class RunRecorder:
 
     # -- the run's events, in order ------------------------------------------------------------------------------------
 
-    def run_began(self, chapters: Sequence[NotebookJob], parameters: Mapping[str, Any]) -> None:
+    def run_began(
+        self, chapters: Sequence[NotebookJob], parameters: Mapping[str, Any], unused: Collection[str] = ()
+    ) -> None:
+        """Write the first event. ``unused`` names the parameters that the notebooks overwrite."""
         sources = [
             {
                 "number": chapter.number,
@@ -202,6 +205,8 @@ class RunRecorder:
         }
         if exact := {name: parts for name, value in parameters.items() if (parts := exact_parts(value))}:
             fields["exact_parameters"] = exact  # for --resume
+        if unused_values := {name: value for name, value in parameters.items() if name in unused}:
+            fields["unused_parameters"] = unused_values
         if self.note:
             fields["note"] = self.note
         if self._reason:
@@ -222,7 +227,7 @@ class RunRecorder:
         self._append(
             "run",
             **fields,
-            parameters=parameters,
+            parameters={name: value for name, value in parameters.items() if name not in unused},
             chapters=sources,
             **{"host_keys": {}, "addresses": {}, **self._changed_nodes()},
         )

@@ -20,6 +20,7 @@ from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import step_id
 from swarmbook.model.results import StepRecord
 from swarmbook.model.step_output import check_warning, output_warning, read_outputs, uncalled_warning
+from swarmbook.params.overwritten import overwritten_warning
 
 PARAMETER_TAGS = ("parameters", "injected-parameters")
 #: The cell metadata key that stores the warnings from the analysis of a user's cell.
@@ -99,6 +100,14 @@ def mark_caveats(cells: Iterable[Any], notebook: UserNotebook) -> None:
         if names := uncalled.get(numbers.get(source, 0)):
             caveats["warning"] = uncalled_warning(names[0])
         cell.metadata[_CAVEATS_KEY] = caveats
+
+
+def mark_overwritten(cells: Iterable[Any], overwritten: Mapping[str, int]) -> None:
+    """Add a warning to each cell that overwrites a parameter. Call this after :func:`mark_positions`."""
+    for cell in cells:
+        number = cell.metadata.get(_POSITION_KEY)
+        if warnings := [overwritten_warning(name, at) for name, at in overwritten.items() if at == number]:
+            cell.metadata[_CAVEATS_KEY]["warning"] = "; ".join(warnings)
 
 
 def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]:

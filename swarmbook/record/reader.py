@@ -238,6 +238,7 @@ class _RecordBuilder:
             checks_only=bool(run.get("checks_only")),
             modules=tuple((str(module["path"]), str(module["digest"])) for module in self._modules),
             edited_files=tuple(sorted(self._edited_files)),
+            unused_parameters=dict(run.get("unused_parameters") or {}),
         )
 
     def _reopen(self) -> None:
@@ -443,7 +444,7 @@ def _with_notebooks(record: Record) -> Record:
         commands=commands,
         began=began,
         seconds=record.seconds or max(0.0, last - began),
-        parameters=record.parameters or parameters,
+        parameters=record.parameters if record.parameters or record.unused_parameters else parameters,
         versions=record.versions or ({"python": python} if python else {}),
     )
 

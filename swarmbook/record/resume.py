@@ -97,7 +97,8 @@ def read_run_to_resume(folder: Path, trusted: Chain | None = None) -> ResumableR
             seen=", ".join(truncated),
             next="repeat the original command, without --resume",
         )
-    parameters = {**record.parameters, **{name: json.loads("".join(parts)) for name, parts in exact.items()}}
+    parameters = {**record.parameters, **record.unused_parameters}
+    parameters |= {name: json.loads("".join(parts)) for name, parts in exact.items()}
     return ResumableRun(
         folder=folder,
         run=record.run,

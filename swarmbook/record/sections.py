@@ -410,9 +410,11 @@ def _describe_repeats(hosts: list[str], count: int) -> str:
 def parameters_section(record: Record) -> Markup:
     """Render the parameters, collapsed because there are many and few readers need them."""
     values = dict(sorted(record.parameters.items()))
-    return collapsible(
-        "Values passed to the notebooks", format_count(len(values), "parameter"), value_table(values), printed=True
-    )
+    count = format_count(len(values), "parameter")
+    parts = [collapsible("Values passed to the notebooks", count, value_table(values), printed=True)]
+    if record.unused_parameters:
+        parts += [tag("h3", "Given, but overwritten by the notebook"), value_table(record.unused_parameters)]
+    return join_markup(parts)
 
 
 # -- the record itself -------------------------------------------------------------------------------------------------

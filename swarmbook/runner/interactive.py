@@ -206,6 +206,7 @@ class InteractiveRecord:
             exit_code=int(failed),
             seconds=round(time.monotonic() - self._began, 3),
             chapters=(record,),
+            attribution=self._evidence.attribution,
         )
 
     def _save(self, record: NotebookRecord) -> None:

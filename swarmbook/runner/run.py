@@ -33,7 +33,7 @@ from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, unkn
 from swarmbook.model.rundir import OUTPUT_DIR_VARIABLE, RunFolder
 from swarmbook.params.notebook_secrets import register_notebook_secrets
 from swarmbook.params.schema import phase_params
-from swarmbook.params.user_notebooks import is_default, notebook_values
+from swarmbook.params.user_notebooks import is_default, notebook_values, storage_key, uses_parameter
 from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.journal import Journal
 from swarmbook.record.manifest import SIGNATURE
@@ -41,6 +41,7 @@ from swarmbook.record.notebooks import (
     PARAMETER_TAGS,
     count_steps,
     mark_caveats,
+    mark_overwritten,
     mark_positions,
     parameter_names,
     read_notebook,
@@ -91,6 +92,7 @@ class _StepListener:
         if self.chapter.own is not None:
             mark_caveats(nb.cells, self.chapter.own)
             mark_positions(nb.cells, self.chapter.own)
+            mark_overwritten(nb.cells, self.chapter.overwritten)
         self.titles = step_titles(nb)
 
     def kernel_started(self, kernel: Kernel) -> None:
@@ -202,6 +204,7 @@ def run_notebooks(
             exit_code=exit_code,
             seconds=round(time.monotonic() - began, 3),
             chapters=tuple(records),
+            attribution=evidence.attribution,
         )
 
     warm_up = None if all(chapter.own and chapter.own.is_plain for chapter in chapters) else WARM_UP_SCRIPT
@@ -210,7 +213,7 @@ def run_notebooks(
         with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up, forks=forks) as pool:
             if chapters:
                 pool.warm(chapters[0].kernel or DEFAULT_KERNEL)  # the first kernel boots while the notebooks are read
-            evidence.run_began(chapters, _recorded_parameters(chapters))
+            evidence.run_began(chapters, _recorded_parameters(chapters), _unused_keys(chapters))
             evidence.record_plan(plan, approvals)
             on_start()
             console.run_started(
@@ -271,6 +274,16 @@ def _recorded_parameters(jobs: Sequence[NotebookJob]) -> dict[str, Any]:
     return parameters
 
 
+def _unused_keys(jobs: Sequence[NotebookJob]) -> set[str]:
+    """Return the storage keys of the parameters that one notebook overwrites, and that no other notebook uses."""
+    keys = set()
+    for name in set().union(*(job.overwritten for job in jobs)):
+        others = [job.own for job in jobs if job.own is not None and name not in job.overwritten]
+        if not any(uses_parameter(notebook, name) for notebook in others):
+            keys.add(storage_key(name))
+    return keys
+
+
 def seal_run(result: RunResult, evidence: RunRecorder, console: Console, *, in_batch: bool = False) -> None:
     """Write the run's summary and report, and seal its folder."""
     if evidence.cluster is not None:
@@ -325,7 +338,7 @@ def _update_indexes(folder: Path, console: Console) -> None:
 
 def write_summary(result: RunResult, evidence: RunRecorder, console: Console) -> None:
     """Write the run's progress to ``summary.json``."""
-    text = json.dumps(mask_data(result.to_json() | evidence.attribution, keys=False), indent=1) + "\n"
+    text = json.dumps(mask_data(result.to_json(), keys=False), indent=1) + "\n"
     try:
         write_atomic(evidence.folder / "summary.json", text)
     except OSError as error:  # for example a full disk; the result is still returned and shown

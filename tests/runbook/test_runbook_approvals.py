@@ -10,6 +10,7 @@ import sys
 from dataclasses import replace
 from datetime import datetime, timezone
 from pathlib import Path
+from unittest.mock import Mock
 
 import nbformat
 import pytest
@@ -353,3 +354,22 @@ def test_required_approvers_applies_wherever_the_command_starts(team, project, m
     assert "approval-missing" in cli(f"run {project}/reports/job.ipynb", 2)
     monkeypatch.setenv("SWARMBOOK_HOME", str(project.parent / "runner"))
     assert "approval-missing" in cli(f"run {project}/reports/job.ipynb", 2)
+
+
+@pytest.mark.slow
+def test_the_record_has_the_time_at_which_the_approver_signed(team, monkeypatch):
+    cli("plan job.ipynb --out plan.json")
+    with monkeypatch.context() as patch:
+        patch.setattr("swarmbook.record.approvals.datetime", Mock(now=lambda zone: PAST))
+        cli(APPROVE)
+    (approval,) = Path().glob("plan.json.approval-*")
+    text = approval.read_text()
+    approval.write_text(text.replace("2020", "2021", 1))
+    assert "approved-another-plan" in cli(APPLY, 2)
+    approval.write_text(text)
+    cli(f"{APPLY} --reason OPS-142")
+    (run,) = list_run_folders(Path("runs/job"))
+    assert [approval.signed for approval in read_record(run).approvals] == [PAST.isoformat()]
+    assert "2020-01-01" in (run / "report.html").read_text() and "2020-01-01" in cli(f"audit {run}")
+    index = Path("runs/job/index.html").read_text()
+    assert 'data-c="operator">olga<' in index and 'data-c="reason">OPS-142<' in index

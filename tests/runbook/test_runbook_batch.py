@@ -13,9 +13,13 @@ from typing import Any
 
 import nbformat
 import pytest
+from click.testing import CliRunner
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
+from swarmbook.cli import main
 from swarmbook.record.audit import audit
+from swarmbook.record.reader import read_record
+from swarmbook.record.resume import read_run_to_resume
 
 WORK = """
 import pathlib, time
@@ -75,3 +79,24 @@ def test_ctrl_c_interrupts_all_clusters_and_seals_their_records(home: Path, unti
         assert one["result"]["status"] == "interrupted"
         assert audit(Path(one["result"]["folder"]), home).status == "interrupted"
     assert not (home / "runs" / "late").exists()
+
+
+@pytest.mark.slow
+def test_a_value_that_the_notebook_overwrites_is_not_recorded_as_used(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
+    cells = [new_code_cell('region = "north"'), new_code_cell('open("used", "w").write(f"{region} {year}")')]
+    nbformat.write(new_notebook(cells=cells), "sales.ipynb")
+    Path("inputs.csv").write_text("region,year\nsouth,2026\n")
+    result = CliRunner().invoke(main, ["batch", "sales.ipynb", "inputs.csv"])
+    assert (result.exit_code, Path("used").read_text()) == (0, "north 2026")
+    assert "south" not in result.output and "'parameters'" in result.output
+    (run,) = Path("runs/sales").glob("2*")
+    record = read_record(run)
+    assert (record.parameters["year"], record.unused_parameters) == (2026, {"region": "south"})
+    assert "region" not in record.parameters and "south" not in (run / "ro-crate-metadata.json").read_text()
+    assert [bool(step.warning) for step in record.steps] == [True, False]
+    assert 'class="verdict warn"' in (run / "report.html").read_text()
+    assert read_run_to_resume(run).parameters["region"] == "south"

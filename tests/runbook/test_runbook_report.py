@@ -18,7 +18,8 @@ from swarmbook.book.result import StepResult
 from swarmbook.cli import main
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check, CheckTable
-from swarmbook.model.results import NotebookJob
+from swarmbook.model.record import Record
+from swarmbook.model.results import NotebookJob, NotebookRecord, RecordedChange, StepRecord
 from swarmbook.record import report as reports
 from swarmbook.record.index import index_html, write_index, write_overview
 from swarmbook.record.page import code
@@ -191,6 +192,49 @@ def test_the_report_shows_checks_commands_and_changes_since_the_previous_run(tmp
     )
     assert page.index("✘ FAILED") < page.index("✔ ok</span></td>")  # failed checks are listed first
     assert "There is no earlier run" in page
+
+
+def page_of(folder: Path, *steps: StepRecord) -> str:
+    """Render the report of a completed run that has one notebook for each step."""
+    chapters = tuple(NotebookRecord(step.number, "name", step.status, steps=(step,)) for step in steps)
+    page = report_html(Record(folder, status="completed", chapters=chapters, parameters={"nodes": NODES}))
+    Strict(page)
+    return page
+
+
+def section(page: str, name: str) -> str:
+    return page.partition(f'<section id="{name}">')[2].partition("</section>")[0]
+
+
+def test_the_report_starts_with_the_changes_and_separates_attempted_ones(tmp_path: Path) -> None:
+    made = [RecordedChange("sw1", "custom", f"edit {number}\n+{EVIL}") for number in range(20)]
+    made.append(RecordedChange("sw1", "bootstrap", "the main change"))
+    planned = (*made, RecordedChange("sw2", "custom", "the unfinished change"))
+    page = page_of(tmp_path, StepRecord("07", "name", "Step", "failed", changes=len(made), planned=planned))
+    assert page.index("<section") == page.index('<section id="changes">')
+    done, _, attempted = section(page, "changes").partition("<h3>")
+    assert done.index("the main change") < done.index("edit 0") < done.index("edit 19")
+    assert "the unfinished change" in attempted and "the unfinished change" not in done
+
+
+@pytest.mark.parametrize(
+    ("wanted", "seen", "ticks"), [(None, None, 0), ("-", "3 GiB", 0), ("yes", "not tried", 0), ("yes", "yes", 1)]
+)
+def test_only_a_step_that_passed_a_check_gets_a_tick(tmp_path: Path, wanted: str, seen: str, ticks: int) -> None:
+    checks = (Check("sw1", "name", wanted, seen, ok=True),) if wanted else ()
+    step = StepRecord("05", "name", "Step", "completed", checks=len(checks), checked=checks)
+    stream = io.StringIO()
+    Console(stream).step_finished(step)
+    steps = section(page_of(tmp_path, step), "steps").partition("<details")[2]
+    assert (steps.count("✔"), stream.getvalue().count("✔")) == (ticks, ticks)
+
+
+@pytest.mark.parametrize(
+    ("numbers", "drawn"), [("01 02 03", False), ("01 07", True), ("26", True), ("90", False), ("90 03 07", True)]
+)
+def test_the_diagram_appears_only_for_a_complete_cluster(tmp_path: Path, numbers: str, drawn: bool) -> None:
+    steps = [StepRecord(number, "name", "Step", "completed") for number in numbers.split()]
+    assert bool(section(page_of(tmp_path, *steps), "topology")) == drawn
 
 
 def test_identical_changes_on_several_hosts_share_one_row(tmp_path: Path) -> None:

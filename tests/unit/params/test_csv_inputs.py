@@ -5,6 +5,7 @@ import pytest
 
 from swarmbook.base.errors import ParameterError
 from swarmbook.model.notebooks import DeclaredParameter, UserNotebook
+from swarmbook.params.annotations import annotation_warning
 from swarmbook.params.csv_cells import cell_value
 from swarmbook.params.csv_inputs import read_input_table
 
@@ -81,3 +82,35 @@ def test_a_collection_of_strings_is_not_read_as_text():
 def test_an_id_that_excel_has_rounded_is_refused(default):
     with pytest.raises(ValueError, match="digits"):
         cell_value("1.23457E+11", DeclaredParameter(object, "Any", default, ""), decimal_comma=False)
+
+
+@pytest.mark.parametrize(
+    ("annotation", "accepted", "refused"),
+    [
+        ("Literal['list', '007']", {"list": "list", "007": "007"}, "zzz"),
+        ("Optional[typing.Literal[1, 2]]", {"2": 2, "1.0": 1, "None": None}, "3"),
+        ("int | None", {"2,0": 2}, "2.5"),
+    ],
+)
+def test_a_cell_must_fit_its_annotation(annotation, accepted, refused):
+    declared = DeclaredParameter(object, "Any", None, "None", annotation)
+    assert {text: cell_value(text, declared, decimal_comma=True) for text in accepted} == accepted
+    with pytest.raises(ValueError, match="write"):
+        cell_value(refused, declared, decimal_comma=True)
+
+
+def test_a_number_is_only_limited_by_an_annotation(read):
+    assert read("count\n2.5").rows == {2: {"count": 2.5}}
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value", "warns"),
+    [
+        ("datetime.date", "2026-01-31", True),
+        ("date | str", "x", False),
+        ("int", 2.5, True),
+        ("int | float", 2.5, False),
+    ],
+)
+def test_a_value_that_contradicts_its_annotation_gets_a_warning(annotation, value, warns):
+    assert bool(annotation_warning("name", annotation, value)) == warns

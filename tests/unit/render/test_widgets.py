@@ -11,6 +11,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import ConfirmationMissing
 from swarmbook.book import book as books
 from swarmbook.book.book import Book
+from swarmbook.book.display import display
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.params import Params
 from swarmbook.render.widgets import confirm_box, is_interactive_kernel
@@ -72,3 +73,13 @@ def test_a_confirmation_is_valid_once_and_only_for_the_listed_changes(shown: lis
 
 def test_a_pytest_process_is_not_treated_as_an_interactive_kernel() -> None:
     assert not is_interactive_kernel()
+
+
+def test_a_widget_comes_with_text_that_survives_its_kernel(monkeypatch: pytest.MonkeyPatch) -> None:
+    outputs: list[Any] = []
+    monkeypatch.setattr("IPython.get_ipython", object)
+    monkeypatch.setattr("IPython.display.display", lambda value, **_: outputs.append(value))
+    box = confirm_box("DESTROY", [], lambda: None)
+    display(box)
+    display("text")
+    assert outputs[0]["text/plain"] and outputs[1:] == [box, "text"]
