@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any
 from swarmbook import __version__
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.files import write_atomic
+from swarmbook.base.secrets import mask_data
 from swarmbook.model.file_digests import matches
 from swarmbook.model.ledger import FORMAT, Ledger, exact_parts
 from swarmbook.model.plan import FILE as PLAN_FILE
@@ -223,7 +224,7 @@ class RunRecorder:
         if self.parent is not None:
             fields["parent"] = asdict(self.parent.link())
         fields |= run_context(root)
-        self.attribution = attribution(fields)
+        self.attribution = mask_data(attribution(fields), keys=False)
         self._append(
             "run",
             **fields,

@@ -102,6 +102,11 @@ def mark_caveats(cells: Iterable[Any], notebook: UserNotebook) -> None:
         cell.metadata[_CAVEATS_KEY] = caveats
 
 
+def mark_unknown_effects(cell: Any) -> None:
+    """Mark a cell that the user added to a built-in notebook."""
+    cell.metadata[_CAVEATS_KEY] = {"unknown_effects": True}
+
+
 def mark_overwritten(cells: Iterable[Any], overwritten: Mapping[str, int]) -> None:
     """Add a warning to each cell that overwrites a parameter. Call this after :func:`mark_positions`."""
     for cell in cells:

@@ -22,7 +22,7 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.record.draft import DraftRecorder
 from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.kernel_probe import KernelProbe
-from swarmbook.record.notebooks import mark_caveats, read_notebook, recorded_step, step_titles
+from swarmbook.record.notebooks import mark_caveats, mark_unknown_effects, read_notebook, recorded_step, step_titles
 from swarmbook.record.sharing import create_record_folder
 from swarmbook.record.signing import SigningKey
 from swarmbook.runner.console import Console
@@ -81,6 +81,7 @@ class InteractiveRecord:
             (title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title
         ]
         self._titles = {source: title for title, source in self._remaining_steps}
+        self._sources = {cell.source.strip() for cell in nb.cells}
         #: The code of the inspection cells, which run only in an interactive notebook.
         self._ignored = {cell.source.strip() for cell in nb.cells if not interactive and _is_inspection(cell)}
         values = chapter.parameters
@@ -128,6 +129,8 @@ class InteractiveRecord:
         self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
         if self._chapter.own is not None:
             mark_caveats([self._cell], self._chapter.own)
+        elif source not in self._sources:
+            mark_unknown_effects(self._cell)
         self._nb.cells += [v4.new_markdown_cell(f"## {step_title(self._title)}"), self._cell]
         sys.stdout = _RecordingStream(sys.stdout, self._cell)
         sys.stderr = _RecordingStream(sys.stderr, self._cell)

@@ -84,6 +84,7 @@ def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[
     assert "Skipped: " in (run / "report.html").read_text() and "parameters" in titles[-1]
     ended = [states.COMPLETED, states.FAILED, states.COMPLETED, states.COMPLETED, states.NOT_RUN]
     assert [(step["title"], step["status"]) for step in chapter["steps"]] == list(zip(titles, ended))
+    assert [step.get("unknown_effects", False) for step in chapter["steps"]] == [False, True, False, True, False]
     kept = nbformat.read(run / NOTEBOOK, 4)
     nbformat.validate(kept)
     assert [cell.source for cell in kept.cells if cell.cell_type == "code"][1:] == [

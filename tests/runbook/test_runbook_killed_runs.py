@@ -26,6 +26,11 @@ from ..live import kills as fire
 from ..live.truth import Trace, false_claims, leftovers
 
 LIVE = Path(fire.__file__).parent
+#: A cell whose result is shown as 2 and reports a passed check, which the terminal marks with a tick.
+CHECKED_RESULT = """class Result:
+    def _repr_mimebundle_(self, **options):
+        return {"text/plain": "2", "application/vnd.swarmbook.step+json": {"checks": 1}}
+Result()"""
 
 
 @pytest.mark.parametrize("seed", [0, 1, 905])
@@ -66,7 +71,7 @@ class TracedRun:
     def __init__(self, home: Path) -> None:
         self.folder, self.trace = home / "run", Trace(home / "trace")
         shutil.copy(LIVE / "tracer.py", home / "fire_tracer.py")
-        books = {"01": ("one", ["1", "2"]), "02": ("two", ["3", "raise ValueError('x')", "5"])}
+        books = {"01": ("one", ["1", CHECKED_RESULT]), "02": ("two", ["3", "raise ValueError('x')", "5"])}
         self.sources = {}
         for number, (name, sources) in books.items():
             nb = nbformat.v4.new_notebook()
