@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, cast
+from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
@@ -27,7 +27,7 @@ from swarmbook.params import Params
 from swarmbook.params.standalone import host_names
 from swarmbook.render.widgets import confirm_box, is_interactive_kernel
 from swarmbook.ssh.channel import CommandStreams
-from swarmbook.ssh.commands import Script
+from swarmbook.ssh.commands import Script, main_command
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host
 from swarmbook.ssh.routes import RouteSettings
@@ -347,7 +347,7 @@ class Book:
         # Trust the command to be read-only if a step runs it in observe(), just as a probe is trusted.
         with self._with_flag("_command_trusted"):
             outputs = self.fleet.each(
-                lambda host: host.run(cast("Script", command), check=check, flow=flow, root=root), names
+                lambda host: host.run(main_command(Script(command)), check=check, flow=flow, root=root), names
             )
         rows = [
             (name, out.exit, mask(out.stdout.rstrip("\n")), mask(out.stderr.rstrip("\n")))

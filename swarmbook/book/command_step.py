@@ -19,7 +19,7 @@ from swarmbook.book.shell_text import (
 )
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
-from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.commands import Script, lines, main_command, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
@@ -174,7 +174,7 @@ class _CommandStep(HostStep[_Outcome]):
 
         def run_fix(host: Host) -> None:
             with cause_first(f"the fix of {self._title} failed", host):
-                host.run(script, root=self._root)
+                host.run(main_command(script, self._fix), root=self._root)
 
         book.fleet.each(run_fix, [change.host for change in changes])
 

@@ -8,6 +8,8 @@ from typing import TypeVar
 from swarmbook.base import probe_cache
 from swarmbook.book.book import Book
 from swarmbook.model.registry import Kind, phase_of
+from swarmbook.model.transcript import Request
+from swarmbook.ssh.excerpts import probe_excerpts
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, understood
 
@@ -20,7 +22,7 @@ def ask_cached(
     """Run a probe, or reuse its recent result if no step has changed anything since.
 
     Results are reused only between the build notebooks of one run, during which nothing else changes the nodes. An
-    interactive cell always probes again. Do not use this for polling. ``quiet`` omits the probe from the transcript.
+    interactive cell always probes again. Do not use this for polling. ``quiet`` is as for ``Host.ask``.
     With ``fresh``, the probe always runs, and its result is only stored for later callers.
 
     Raises:
@@ -31,9 +33,7 @@ def ask_cached(
         return host.ask(probe, quiet=quiet, timeout_s=timeout_s)
     cache_key = _cache_key(host.name, probe)
     if not fresh and (facts := probe_cache.get(cache_key)) is not None:
-        if not quiet:
-            command = f"{probe.command}\n# Not run again: a recent result was reused."
-            book.transcript.record(host.name, command, 0, 0.0)
+        record_reuse(book, host.name, probe, facts)
         with understood(host.name):
             return probe.read(facts)
     started = time.monotonic()
@@ -41,6 +41,13 @@ def ask_cached(
     answer = host.ask(_with_captured_output(probe, outputs), quiet=quiet, timeout_s=timeout_s)
     probe_cache.put(cache_key, started, outputs[0])
     return answer
+
+
+def record_reuse(book: Book, node: str, probe: Probe[T], facts: Facts) -> None:
+    """Record that a step relies on a probe's earlier result. The count 0 says that nothing was sent."""
+    text = f"{probe.command}\n# Not run again: a recent result was reused."
+    excerpts = probe_excerpts(probe.script, probe.shown, facts)
+    book.transcript.add(Request(node, text, read_only=True, quiet=True, count=0, excerpts=excerpts), 0.0)
 
 
 def cache_answer(node: str, probe: Probe[T], facts: Facts) -> None:
@@ -60,4 +67,4 @@ def _with_captured_output(probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
         outputs.append(facts)
         return probe.read(facts)
 
-    return Probe(probe.script, read)
+    return Probe(probe.script, read, probe.shown)

@@ -330,13 +330,16 @@ class _Execution:
         self._position = book.transcript.position()
         self._started = time.monotonic()
         self._progress = ActivityLine()
+        self._recording = book.transcript.step()
 
     def __enter__(self) -> _Execution:
+        self._recording.__enter__()
         self._progress.__enter__()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> None:
         self._progress.__exit__(kind, error, None)
+        self._recording.__exit__(None, None, None)
         raw = error if error is not None and is_external(error) else None
         if isinstance(raw, Exception):
             error = to_swarmbook_error(raw)

@@ -61,7 +61,7 @@ class ClusterServices:
                 ca_file=engines.file,
                 operator=issue_operator_certificate(engines),
                 timeout_s=scaled(DEFAULT_TIMEOUT_S, self._timeout_s),
-            )
+            ).recording_to(self._book.transcript)
         return self._engines[name]
 
     def sql(

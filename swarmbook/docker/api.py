@@ -1,6 +1,6 @@
 """A typed adapter for the Docker SDK, connected over mutual TLS.
 
-The phases change a swarm through shell commands on a node, so that the transcript shows what an operator would type.
+Every request is recorded as its stock command. The phases change a swarm through shell commands on a node.
 They use the API when a command would expose a secret, for bulk data, and for polling. See
 :mod:`swarmbook.docker.containers` for containers and :mod:`swarmbook.docker.images` for building images.
 """
@@ -19,10 +19,13 @@ from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.base.external_errors import describe_error, is_external
+from swarmbook.base.redaction import MASK
 from swarmbook.docker.credentials import client_config_error, drop_missing_helpers
 from swarmbook.docker.local import local_engine_environment
 from swarmbook.docker.types import Info, JoinTokens, Service, SwarmNode, Task, labels, object_names
+from swarmbook.model.command import UNKNOWN_EXIT, Excerpt, Via
 from swarmbook.model.node import Endpoint
+from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
 from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.ssh.probe import number, understood
@@ -61,16 +64,40 @@ class Engine:
         name: The node's name, or ``this computer``.
     """
 
-    def __init__(self, client: Any, name: str) -> None:
+    def __init__(self, client: Any, name: str, transcript: Transcript | None = None) -> None:
         self.client = client
         self.name = name
+        self._transcript = transcript
+
+    def recording_to(self, transcript: Transcript) -> Engine:
+        """Return an engine on the same connection that records its requests."""
+        return Engine(self.client, self.name, transcript)
 
     def __repr__(self) -> str:
         return f"Engine({self.name})"
 
     @contextlib.contextmanager
-    def request(self, what: str) -> Iterator[None]:
-        """Translate the SDK's errors. ``what`` describes the request, as in ``creating the secret NAME``."""
+    def request(self, command: str, *, read_only: bool = False) -> Iterator[Request]:
+        """Record a request as the equivalent stock command, and translate the SDK's errors."""
+        host = "here" if self.name == _LOCAL_ENGINE_NAME else self.name
+        request = Request(host, command, Via.DOCKER, read_only=read_only, quiet=True)
+        if not read_only:
+            request.excerpts = [Excerpt(command.partition("\n")[0])]
+        with self._transcript.sending(request) if self._transcript else contextlib.nullcontext():
+            try:
+                with self._translated_errors(command.partition("\n")[0]):
+                    yield request
+            except WorldError as error:
+                request.exit = UNKNOWN_EXIT if isinstance(error, EngineUnavailable) else 1
+                request.error = error.seen or ""
+                raise
+
+    def query(self, command: str) -> contextlib.AbstractContextManager[Request]:
+        """Like :meth:`request`, for a request that changes nothing."""
+        return self.request(command, read_only=True)
+
+    @contextlib.contextmanager
+    def _translated_errors(self, what: str) -> Iterator[None]:
         import docker.credentials
         import docker.errors
 
@@ -123,7 +150,7 @@ class Engine:
 
     def ping(self) -> None:
         """Raise an error if the engine does not respond."""
-        with self.request("a ping"):
+        with self.query("docker version"):
             self.client.ping()
 
     def close(self) -> None:
@@ -132,7 +159,7 @@ class Engine:
 
     def info(self) -> Info:
         """Return the result of ``docker info``."""
-        with self.request("docker info"):
+        with self.query("docker info"):
             data = self.client.api.info()
         with understood(self.name):
             return Info.from_json(data)
@@ -185,21 +212,23 @@ class Engine:
             return None
 
     def _inspect_image(self, tag: str) -> dict[str, Any]:
-        with self.request(f"docker image inspect {tag}"):
+        with self.query(f"docker image inspect {tag}"):
             return dict(self.client.api.inspect_image(tag))
 
     # -- the swarm (managers only) -------------------------------------------------------------------------------------
 
     def swarm_nodes(self) -> list[SwarmNode]:
         """List the nodes of the engine's swarm."""
-        with self.request("docker node ls"):
+        with self.query("docker node ls") as request:
+            request.excerpts = [Excerpt(request.text)]
             data = self.client.api.nodes()
         with understood(self.name):
             return [SwarmNode.from_json(entry) for entry in data]
 
     def stack_services(self, stack: str) -> dict[str, Service]:
         """Return a stack's services, by name without the stack prefix."""
-        with self.request(f"docker stack services {stack}"):
+        with self.query(f"docker stack services {stack}") as request:
+            request.excerpts = [Excerpt(request.text)]
             data = self.client.api.services(filters={"label": f"com.docker.stack.namespace={stack}"})
         with understood(self.name):
             services = [Service.from_json(entry) for entry in data]
@@ -207,38 +236,38 @@ class Engine:
 
     def tasks(self, stack: str) -> list[Task]:
         """List a stack's tasks, including the finished ones that the swarm still keeps."""
-        with self.request(f"docker stack ps {stack}"):
+        with self.query(f"docker stack ps {stack}"):
             data = self.client.api.tasks(filters={"label": f"com.docker.stack.namespace={stack}"})
         with understood(self.name):
             return [Task.from_json(entry) for entry in data]
 
     def secrets(self) -> frozenset[str]:
         """Return the names of the swarm's secrets."""
-        with self.request("docker secret ls"):
+        with self.query("docker secret ls"):
             data = self.client.api.secrets()
         with understood(self.name):
             return object_names(data)
 
     def configs(self) -> frozenset[str]:
         """Return the names of the swarm's configs."""
-        with self.request("docker config ls"):
+        with self.query("docker config ls"):
             data = self.client.api.configs()
         with understood(self.name):
             return object_names(data)
 
     def create_secret(self, name: str, content: bytes, labels: Mapping[str, str]) -> None:
         """Create a swarm secret. Using the API keeps its content out of command lines and files."""
-        with self.request(f"creating the secret {name}"):
+        with self.request(f"docker secret create {name} -"):
             self.client.api.create_secret(name, content, labels=dict(labels))
 
     def create_config(self, name: str, content: bytes, labels: Mapping[str, str]) -> None:
         """Create a swarm config."""
-        with self.request(f"creating the config {name}"):
+        with self.request(f"docker config create {name} - <<'END'\n{content.decode(errors='replace')}END"):
             self.client.api.create_config(name, content, labels=dict(labels))
 
     def join_tokens(self) -> JoinTokens:
         """Return the tokens that a node needs to join the engine's swarm."""
-        with self.request("docker swarm join-token"):
+        with self.query("docker swarm join-token"):
             data = self.client.api.inspect_swarm()
         with understood(self.name):
             return JoinTokens.from_json(data)
@@ -252,7 +281,8 @@ class Engine:
             listen: The address and port to listen on.
             advertise: The address that other nodes use for control and overlay traffic.
         """
-        with self.request(f"joining the swarm at {remote}"):
+        addresses = f"--advertise-addr {advertise} --data-path-addr {advertise} --listen-addr {listen}"
+        with self.request(f"docker swarm join --token {MASK} {addresses} {remote}"):
             self.client.api.join_swarm(
                 [remote], token, listen_addr=listen, advertise_addr=advertise, data_path_addr=advertise
             )
@@ -264,7 +294,7 @@ class Engine:
             EngineUnavailable: The manager did not respond in ``within_s`` seconds.
         """
         api = self.client.api
-        with self.request("querying the swarm"):
+        with self.query("docker info --format {{.Swarm.Cluster}}"):
             return bool(api._get(api._url("/swarm"), timeout=within_s).ok)
 
 

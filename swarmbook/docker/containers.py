@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -128,26 +129,27 @@ class Containers:
 
     def all(self, *labels: str) -> list[Container]:
         """List the containers, in any state, that have all these labels (``name`` or ``name=value``)."""
-        with self._engine.request("docker ps"):
+        with self._engine.query("docker ps"):
             data = self._engine.client.containers.list(all=True, filters={"label": list(labels)}, ignore_removed=True)
         with understood(self._engine.name, _ENGINE_ADVICE):
             return [_parse_container(entry.attrs) for entry in data]
 
     def any_running(self) -> bool:
         """Tell whether any container is running on the engine, including those that swarmbook did not create."""
-        with self._engine.request("docker ps"):
+        with self._engine.query("docker ps"):
             return bool(self._api.containers())
 
     def get(self, name: str) -> Container:
         """Return a container by name or ID. A missing container raises ``not-found``."""
-        with self._engine.request(f"docker inspect {name}"):
+        with self._engine.query(f"docker inspect {name}"):
             data = self._api.inspect_container(name)
         with understood(self._engine.name, _ENGINE_ADVICE):
             return _parse_container(data)
 
     def create(self, spec: ContainerSpec) -> str:
         """Create a container; return its id."""
-        with self._engine.request(f"docker create {spec.name or spec.image}"):
+        name_option = f"--name {spec.name} " if spec.name else ""
+        with self._engine.request(f"docker create {name_option}{spec.image}"):
             created = self._api.create_container(
                 spec.image,
                 list(spec.command) or None,
@@ -214,7 +216,7 @@ class Containers:
     def has_file(self, name: str, path: str) -> bool:
         """Tell whether a container has a small file. The container need not be running."""
         try:
-            with self._engine.request(f"docker cp {name}:{path} -"):
+            with self._engine.query(f"docker cp {name}:{path} -"):
                 chunks, _ = self._api.get_archive(name, path)
                 return bool(b"".join(chunks))
         except WorldError as error:
@@ -224,18 +226,18 @@ class Containers:
 
     def run(self, name: str, command: Sequence[str]) -> ExecResult:
         """Run a command in a running container."""
-        with self._engine.request(f"docker exec {name}"):
+        with self._engine.request(f"docker exec {name} {shlex.join(command)}"):
             code, output = exec_in_container(self._api, name, command)
         return ExecResult(code, output.decode(errors="replace"))
 
     def logs(self, name: str) -> str:
         """Return the last lines of a container's log."""
-        with self._engine.request(f"docker logs {name}"):
+        with self._engine.query(f"docker logs {name}"):
             return bytes(self._api.logs(name, tail=_LOG_TAIL_LINES)).decode(errors="replace")
 
     def wait(self, name: str, timeout_s: float) -> int:
         """Wait until a container exits, and return its exit code."""
-        with self._engine.request(f"docker wait {name}"):
+        with self._engine.query(f"docker wait {name}"):
             return int(self._api.wait(name, timeout=timeout_s)["StatusCode"])
 
     def remove(self, name: str, *, volumes: bool = False) -> None:
@@ -248,7 +250,7 @@ class Containers:
     def networks(self, *, label: str = "", name: str = "") -> list[Network]:
         """List the networks that carry a label, or have exactly this name."""
         filters = {"label": label} if label else None
-        with self._engine.request("docker network ls"):
+        with self._engine.query("docker network ls"):
             data = self._api.networks(names=[f"^{name}$"] if name else None, filters=filters)
         return [_parse_network(entry) for entry in data]
 
@@ -282,7 +284,7 @@ class Containers:
         filters = {"label": list(labels)}
         if unused:
             filters["dangling"] = ["true"]
-        with self._engine.request("docker volume ls"):
+        with self._engine.query("docker volume ls"):
             data = self._api.volumes(filters=filters)["Volumes"]
         return [str(entry["Name"]) for entry in data or ()]
 

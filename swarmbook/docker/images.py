@@ -51,7 +51,7 @@ class Image:
 
 def labelled_images(engine: Engine, label: str) -> list[Image]:
     """List the images that carry a label (``name``, or ``name=value``), the newest first."""
-    with engine.request("docker images"):
+    with engine.query("docker images"):
         entries = engine.client.api.images(filters={"label": label})
     images = []
     for entry in entries:
@@ -94,7 +94,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
     with _reader_container(engine, image) as container:
         for path in paths:
             try:
-                with engine.request(f"docker cp {container[:12]}:{path} -"):
+                with engine.query(f"docker cp {container[:12]}:{path} -"):
                     chunks, _ = api.get_archive(container, path)
                     archive = bytearray()
                     for chunk in chunks:
@@ -111,7 +111,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
 
 def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
     """Yield an image's file system as a tar archive, in chunks, without running the image."""
-    with _reader_container(engine, image) as container, engine.request(f"docker export {container[:12]}"):
+    with _reader_container(engine, image) as container, engine.query(f"docker export {container[:12]}"):
         yield from engine.client.api.export(container)
 
 
@@ -219,7 +219,7 @@ def copy_platform(engine: Engine, image: str, tag: str, *, label: str, architect
     """
     api = engine.client.api
     with _reader_container(engine, image, architecture) as container, tempfile.NamedTemporaryFile() as archive:
-        with engine.request(f"docker export {container[:12]}"):
+        with engine.query(f"docker export {container[:12]}"):
             environment = api.inspect_container(container)["Config"]["Env"] or ()
             archive.writelines(api.export(container))
             archive.flush()

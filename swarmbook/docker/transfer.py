@@ -28,7 +28,7 @@ _GZIP_WBITS = 16 + zlib.MAX_WBITS
 def export_images(source: Engine, names: Sequence[str]) -> Iterator[Iterator[bytes]]:
     """Export images from an engine as one archive, and yield its chunks. A shared layer appears only once."""
     api = source.client.api
-    with source.request("docker save " + " ".join(names)):
+    with source.query("docker save " + " ".join(names)):
         response = api._get(api._url("/images/get"), params={"names": list(names)}, stream=True)
         with contextlib.closing(response):
             api._raise_for_status(response)
@@ -61,13 +61,17 @@ def send_images(source: Engine, names: Sequence[str], targets: Mapping[str, Engi
             sent.append(time.monotonic())
 
         try:
-            for event in targets[name].client.api.load_image(sending()):
-                if message := event_error(event):
-                    failures[name] = message[:_MAX_MESSAGE_LENGTH]
-                if sent and time.monotonic() - sent[0] > _LOAD_TIMEOUT_S:
-                    raise TimeoutError(
-                        f"the engine received the image, but did not finish loading it within {_LOAD_TIMEOUT_S} s"
-                    )
+            with targets[name].request(f"docker load   # {' '.join(names)}") as request:
+                for event in targets[name].client.api.load_image(sending()):
+                    if message := event_error(event):
+                        failures[name] = request.error = message[:_MAX_MESSAGE_LENGTH]
+                        request.exit = 1
+                    if sent and time.monotonic() - sent[0] > _LOAD_TIMEOUT_S:
+                        raise TimeoutError(
+                            f"the engine received the image, but did not finish loading it within {_LOAD_TIMEOUT_S} s"
+                        )
+        except WorldError as error:
+            failures[name] = error.seen or error.what
         except Exception as error:  # catch any error, so that the queue is drained and the sender cannot block
             failures[name] = describe_error(error)
         for _ in chunks:  # drain the queue; this does nothing if the iterator is exhausted

@@ -17,7 +17,7 @@ _UNLOCK_KEY_PATTERN = re.compile(r"SWMKEY-1-[A-Za-z0-9+/=]{20,100}")
 
 def unlock_key(engine: Engine) -> Secret:
     """Read the unlock key from an unlocked manager of a swarm with autolock."""
-    with engine.request("docker swarm unlock-key"):
+    with engine.query("docker swarm unlock-key"):
         data = engine.client.api.get_unlock_key()
     with understood(engine.name):
         key = str(data["UnlockKey"])
@@ -28,7 +28,7 @@ def unlock_key(engine: Engine) -> Secret:
 
 def set_autolock(engine: Engine, on: bool) -> None:
     """Enable or disable autolock, which makes managers require the unlock key whenever their engine starts."""
-    _update_swarm(engine, "docker swarm update --autolock", autolock=on)
+    _update_swarm(engine, f"docker swarm update --autolock={str(on).lower()}", autolock=on)
 
 
 def replace_unlock_key(engine: Engine) -> None:

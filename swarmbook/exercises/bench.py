@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import pymysql
 
@@ -14,8 +13,14 @@ from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import docker_ps_command, member_name, running_containers_probe, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    member_name,
+    running_containers_probe,
+    service_name,
+)
 from swarmbook.components.galera.root_session import root_cursor
+from swarmbook.net.sql import Connection
 from swarmbook.ssh.commands import Script
 
 T = TypeVar("T")
@@ -30,14 +35,12 @@ iptables -w -t mangle @{verb} POSTROUTING -p udp --dport 4789 -j DROP"""
 class Session:
     """A SQL session that stays open between statements."""
 
-    def __init__(self, book: Book, node: str, cursor: Any) -> None:
+    def __init__(self, node: str, cursor: Any) -> None:
         self.node = node
-        self._book = book
         self._cursor = cursor
 
-    def attempt(self, statement: str, *, quiet: bool = False) -> str:
+    def attempt(self, statement: str) -> str:
         """Run a statement. Return the last column of its first row, ``OK``, or the server's error."""
-        began = time.monotonic()
         try:
             self._cursor.execute(statement)
             row = self._cursor.fetchone()
@@ -46,26 +49,24 @@ class Session:
             if len(error.args) != 2 or not error.args[0] or error.args[0] in _CLIENT_ERRORS:
                 raise
             result = sanitize_text("ERROR {}: {}".format(*error.args))
-        if not quiet:
-            command = sh("mariadb --execute=@{statement}", statement=statement)
-            failed = int(result.startswith("ERROR"))
-            self._book.transcript.record(
-                self.node, command, exit=failed, seconds=time.monotonic() - began, output=result
-            )
         return result
 
-    def run(self, statement: str, *, quiet: bool = False) -> str:
+    def run(self, statement: str) -> str:
         """Run a statement that must succeed."""
-        result = self.attempt(statement, quiet=quiet)
+        result = self.attempt(statement)
         if result.startswith("ERROR"):
             raise WorldError(
                 f"a statement failed: {statement}", where=self.node, seen=result, next="run the cell again"
             )
         return result
 
+    def in_bulk(self, description: str) -> contextlib.AbstractContextManager[None]:
+        """Record the statements of the ``with`` block as one entry."""
+        return cast("Connection", self._cursor.connection).in_bulk(description)
+
     def status_counter(self, name: str) -> int:
         """Return a numeric status variable."""
-        return int(self.run(f"SHOW GLOBAL STATUS LIKE '{name}'", quiet=True))
+        return int(self.run(f"SHOW GLOBAL STATUS LIKE '{name}'"))
 
 
 class ExperimentLab:
@@ -113,10 +114,10 @@ class ExperimentLab:
 
     def run_in_member(self, node: str, command: Script, *filters: str) -> str:
         """Return the output of a command in a member's container; it is empty if the command fails."""
-        running = docker_ps_command(service_name(self.book.params, node), *filters)
+        find = find_container(service_name(self.book.params, node), *filters)
         script = sh(
-            'c=$(@!{running} -q | head -n 1); [ -n "$c" ] && docker exec "$c" @!{command}',
-            running=running,
+            '@!{find}; [ -n "$c" ] && docker exec "$c" @!{command}',
+            find=find,
             command=command,
         )
         result = self.book.fleet[node].run(script, check=False, quiet=True)
@@ -139,8 +140,8 @@ class ExperimentLab:
             translate_errors("a SQL session failed", where=node, next="swarmbook status PARAMS"),
             root_cursor(host, containers[0], timeout_s) as cursor,
         ):
-            session = Session(self.book, node, cursor)
-            session.run("SET SESSION wsrep_sync_wait = 0", quiet=True)
+            session = Session(node, cursor)
+            session.run("SET SESSION wsrep_sync_wait = 0")
             yield session
 
     @contextlib.contextmanager

@@ -294,9 +294,11 @@ def flow_control(lab: ExperimentLab) -> tuple[str, Table]:
     with lab.session(lab.writer) as a, lab.session(lab.target) as b, futures.ThreadPoolExecutor(1) as pool:
 
         def write() -> None:
-            while not stop.wait(0.02):
-                a.run(f"INSERT INTO {DATABASE}.log VALUES ()", quiet=True)
-                commits.append(time.monotonic())
+            statement = f"INSERT INTO {DATABASE}.log VALUES ()"
+            with a.in_bulk(statement):
+                while not stop.wait(0.02):
+                    a.run(statement)
+                    commits.append(time.monotonic())
 
         def sample() -> int:
             if writing.done():

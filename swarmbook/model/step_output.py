@@ -1,7 +1,7 @@
 """The structured data in a step's cell output.
 
-Format 1 holds only counts. Format 2 holds the step's changes, checks, table and commands. A command that ran on several
-hosts is stored once. A long command is truncated, because the ledger and the collapsed transcript have its full text. A
+Format 1 holds only counts. Format 2 holds the step's changes, checks, table and the commands that can change something. A command that ran on several
+hosts is stored once. A long command is truncated, because the ledger has its full text. A
 read-only step stores no commands and no times, so two executions on the same cluster produce the same data.
 """
 
@@ -64,7 +64,7 @@ class StepOutput:
         if self.looked:
             return {**data, "looked": True}
         data["seconds"] = round(self.seconds, 3)
-        data["commands"] = _group_commands(self.commands)
+        data["commands"] = _group_commands(command for command in self.commands if not command.read_only)
         return {**data, "stopped": True} if self.stopped else data
 
     @classmethod

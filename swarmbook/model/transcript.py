@@ -1,49 +1,111 @@
-"""The commands that ran on each host, by step."""
+"""The requests that the control host has sent to each host, by step."""
 
 from __future__ import annotations
 
+import contextlib
 import threading
 import time
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field, replace
 
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
+from swarmbook.base.sql_text import mask_account_passwords
 from swarmbook.model.change import Change
 from swarmbook.model.checks import Check
+from swarmbook.model.command import UNKNOWN_EXIT, Command, Excerpt, Via
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Ledger
 from swarmbook.model.plan import change_to_json
 
+__all__ = ["Command", "Request", "Transcript"]
 
-@dataclass(frozen=True)
-class Command:
-    """One command on one host. All text is already masked.
+_MAX_OUTPUT_LINES = 10
+_MAX_OUTPUT_LENGTH = 600
+
+
+@dataclass
+class Request:
+    """A request that is being sent. The sender fills in its outcome.
 
     Args:
-        host: A node's name, or ``here``.
-        tail: The end of its output, if it failed.
-        began: Its start as Unix time; 0 if unknown. It is ignored when commands are compared.
+        read_only: It changes nothing. Within a step, equal requests become one entry with a count.
+        quiet: It is a poll. A read-only poll outside a step serves no check, and is not recorded.
+        group: The text of the entry if several read-only requests with this group but different texts are sent.
+        error: The output of a failed request.
     """
 
     host: str
     text: str
-    exit: int
-    seconds: float
-    tail: str = ""
-    began: float = field(default=0.0, compare=False)
+    via: Via = Via.SHELL
+    read_only: bool = False
+    quiet: bool = False
+    group: str = ""
+    count: int = 1
+    exit: int = 0
+    error: str = ""
+    excerpts: list[Excerpt] = field(default_factory=list)
+
+
+def _cleaned(text: str) -> str:
+    return mask_account_passwords(mask(sanitize_text(text)))
+
+
+def _shortened(output: str) -> str:
+    # Mask first, because a truncated secret would not be recognized.
+    whole = _cleaned(output).strip()
+    start = "\n".join(whole.splitlines()[:_MAX_OUTPUT_LINES])[:_MAX_OUTPUT_LENGTH]
+    return whole if start == whole else f"{start} ..."
+
+
+def _finished(request: Request, began: float, seconds: float) -> Command:
+    last_lines = _cleaned(request.error).strip().splitlines()[-5:] if request.exit else []
+    return Command(
+        host=request.host,
+        text=_cleaned(request.text),
+        exit=request.exit,
+        seconds=round(seconds, 3),
+        tail="\n".join(last_lines)[-800:],
+        began=began,
+        via=request.via,
+        read_only=request.read_only,
+        count=request.count,
+        excerpts=tuple(Excerpt(_cleaned(text), _shortened(output)) for text, output in request.excerpts),
+    )
+
+
+@dataclass
+class _Poll:
+    """Equal read-only requests. The entry gets the last outcome."""
+
+    last: Request
+    began: float
+    seconds: float = 0.0
+    count: int = 0
+    differs: bool = False
+
+    def add(self, request: Request, seconds: float) -> None:
+        self.differs |= request.text != self.last.text
+        self.last = request
+        self.seconds += seconds
+        self.count += request.count
+
+    def command(self) -> Command:
+        text = self.last.group if self.differs else self.last.text
+        return _finished(replace(self.last, text=text, count=self.count), self.began, self.seconds)
 
 
 class Transcript:
-    """A thread-safe collection of executed commands.
+    """A thread-safe collection of requests. Each is also written to the run's ledger, if there is one.
 
-    Each command is also written to the run's ledger, if there is one.
+    A change is written when it ends. A step's read-only requests are written before the next change or check.
     """
 
     def __init__(self) -> None:
         self._commands: list[Command] = []
-        self._ended: list[float] = []
-        self._lock = threading.Lock()
+        self._polls: dict[tuple[str, str, int], _Poll] = {}
+        self._open_steps = 0
+        self._lock = threading.RLock()
         self._ledger = Ledger.of_this_process()
 
     def set_ledger(self, ledger: Ledger | None) -> None:
@@ -53,32 +115,65 @@ class Transcript:
         """
         self._ledger = ledger
 
-    def record(self, host: str, text: str, exit: int, seconds: float, output: str = "") -> None:
-        """Add a command to the transcript, with secrets masked."""
-        tail = mask("\n".join(sanitize_text(output).strip().splitlines()[-5:]))[-800:] if exit else ""
-        command = Command(
-            host=host,
-            text=mask(sanitize_text(text)),
-            exit=exit,
-            seconds=round(seconds, 3),
-            tail=tail,
-            began=time.time() - seconds,
-        )
+    @contextlib.contextmanager
+    def step(self) -> Iterator[None]:
+        """Within the ``with`` block, also record polls."""
         with self._lock:
-            self._commands.append(command)
-            self._ended.append(time.monotonic())
+            self._open_steps += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._open_steps -= 1
+                self._write_polls()
+
+    @contextlib.contextmanager
+    def sending(self, request: Request) -> Iterator[Request]:
+        """Record a request after the ``with`` block. If the block fails without an exit code, its outcome is unknown."""
+        started = time.monotonic()
+        try:
+            yield request
+        except BaseException:
+            request.exit = request.exit or UNKNOWN_EXIT
+            raise
+        finally:
+            self.add(request, time.monotonic() - started)
+
+    def record(self, host: str, text: str, exit: int, seconds: float, output: str = "") -> None:
+        """Add a command that may have changed something, with secrets masked. The step's transcript shows it."""
+        self.add(Request(host, text, exit=exit, error=output, excerpts=[Excerpt(text)]), seconds)
+
+    def add(self, request: Request, seconds: float) -> None:
+        """Add a request that has just ended, with secrets masked."""
+        began = time.time() - seconds
+        with self._lock:
+            if request.read_only and self._open_steps:
+                key = (request.host, request.group or request.text, request.exit)
+                self._polls.setdefault(key, _Poll(request, began)).add(request, seconds)
+            elif not (request.read_only and request.quiet):
+                self._write_polls()
+                self._write([_finished(request, began, seconds)])
+
+    def _write_polls(self) -> None:
+        with self._lock:
+            polls = list(self._polls.values())
+            self._polls.clear()
+            self._write([poll.command() for poll in polls])
+
+    def _write(self, commands: list[Command]) -> None:
+        self._commands += commands
         if self._ledger is not None:
-            # Omit `began`, because a reader can compute it from the event's time and the command's duration.
-            row = {name: value for name, value in vars(command).items() if name != "began"}
-            self._ledger.append("command", **row)
+            self._ledger.extend(("command", _ledger_row(command)) for command in commands)
 
     def record_checks(self, checks: Iterable[Check]) -> None:
         """Write a step's checks to the ledger. The transcript itself does not keep them."""
+        self._write_polls()
         if self._ledger is not None:
             self._ledger.extend(("check", check.to_json()) for check in checks)
 
     def record_plan(self, step: str, changes: Iterable[tuple[Change, str]]) -> None:
         """Write a step's planned changes to the ledger, each with a description for readers without swarmbook."""
+        self._write_polls()
         if self._ledger is not None:
             rows = [{**change_to_json(change), "detail": description} for change, description in changes]
             self._ledger.append("plan", step=step, changes=rows)
@@ -96,11 +191,13 @@ class Transcript:
     def position(self) -> int:
         """Return the position of the next command, for :meth:`since`."""
         with self._lock:
+            self._write_polls()
             return len(self._commands)
 
     def since(self, position: int) -> tuple[Command, ...]:
         """Return the commands that were recorded at or after a :meth:`position`."""
         with self._lock:
+            self._write_polls()
             return tuple(self._commands[position:])
 
     def work_since(self, position: int, began: float) -> list[tuple[str, float, float]]:
@@ -108,6 +205,14 @@ class Transcript:
 
         The times are in seconds since ``began``, which is on the monotonic clock.
         """
-        with self._lock:
-            pairs = list(zip(self._commands, self._ended))[position:]
-        return [(command.host, max(ended - command.seconds - began, 0.0), ended - began) for command, ended in pairs]
+        origin = time.time() - (time.monotonic() - began)
+        starts = ((command, command.began - origin) for command in self.since(position))
+        return [(command.host, max(start, 0.0), start + command.seconds) for command, start in starts]
+
+
+def _ledger_row(command: Command) -> dict[str, object]:
+    row = {name: getattr(command, name) for name in ("host", "text", "exit", "seconds", "tail")}
+    # A change is written when it ends, so a reader can compute its start.
+    if command.read_only:
+        row["began"] = round(command.began, 3)
+    return row | command.details()

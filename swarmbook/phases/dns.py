@@ -10,7 +10,7 @@ from swarmbook.components.images.delivery import deployed_image
 from swarmbook.components.preconditions import require_consul, require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import Check, CheckTable, equal
-from swarmbook.ssh.commands import sh
+from swarmbook.ssh.commands import main_command, sh
 
 __all__ = ["from_containers", "servers_found"]
 
@@ -72,4 +72,4 @@ def _query_in_containers(book: Book) -> dict[str, list[str]]:
         image=deployed_image(book, "consul"),
         script=_LOOKUP_SCRIPT,
     )
-    return book.fleet.each(lambda host: host.run(command, check=False).stdout.splitlines())
+    return book.fleet.each(lambda host: host.run(main_command(command), check=False).stdout.splitlines())

@@ -21,7 +21,10 @@ from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
 from swarmbook.book.query import rows_of
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    service_name,
+)
 from swarmbook.ssh.commands import Script, sh
 
 __all__ = ["shell", "show", "show_file", "show_member", "sql", "table", "terminal"]
@@ -45,12 +48,12 @@ def show(book: Book, command: str) -> None:
 def show_member(book: Book, command: str) -> None:
     """Display the output of a read-only command in the first member's container, also in a headless run."""
     node = book.params.members()[0]
-    running = docker_ps_command(service_name(book.params, node))
+    find = find_container(service_name(book.params, node))
     script = sh(
-        """c=$(@!{running} -q | head -n 1)
+        """@!{find}
 [ -n "$c" ] || { echo "The member on this node is not running."; exit; }
 docker exec "$c" sh -c @{command}""",
-        running=running,
+        find=find,
         command=command,
     )
     _show_script_output(book, node, script)

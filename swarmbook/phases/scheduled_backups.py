@@ -23,8 +23,14 @@ from swarmbook.components.backup.repository import (
 )
 from swarmbook.components.backup.scheduler import STATUS
 from swarmbook.components.backup.services import backup_stack, metrics_folder, node_repository, stack_document
-from swarmbook.components.galera.members import docker_ps_command, member_name, service_name, sql_command
-from swarmbook.components.galera.users import NATIVE, Logins, logins_probe, password_hash, run_sql_file_command
+from swarmbook.components.galera.members import (
+    find_container,
+    member_name,
+    service_name,
+    sql_command,
+)
+from swarmbook.components.galera.root_session import run_as_root
+from swarmbook.components.galera.users import NATIVE, Logins, logins_probe, password_hash
 from swarmbook.components.images.delivery import (
     image_of,
 )
@@ -46,7 +52,6 @@ _PURGE_PRIVILEGE_QUERY = (
     "SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES "  # noqa: S608 - constants
     f"WHERE GRANTEE = '''{_LOGIN}''@''%''' AND PRIVILEGE_TYPE = 'BINLOG ADMIN'"
 )
-_SQL_FILE = "/run/swarmbook-backup.sql"
 
 
 @dataclass(frozen=True)
@@ -76,8 +81,8 @@ def report_of(service: str) -> Probe[Report]:
         return Report(**{key: line(str(value)) for key, value in values.items()})
 
     script = sh(
-        'docker exec "$(@!{running} -q | head -n 1)" cat @{file} 2>/dev/null | as status',
-        running=docker_ps_command(service),
+        '@!{find}; docker exec "$c" cat @{file} 2>/dev/null | as status',
+        find=find_container(service),
         file=STATUS,
     )
     return Probe(script, read)
@@ -192,9 +197,8 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             privileges = _PRIVILEGES
             if wanted.params.mariadb_binlog_max_mb:
                 privileges += ", BINLOG ADMIN"
-            sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication}; GRANT {privileges} ON *.* TO {_LOGIN};\n"
-            book.fleet[seen.account.node].put(_SQL_FILE, sql, mode=0o600)
-            book.fleet[seen.account.node].run(run_sql_file_command(seen.account.container, _SQL_FILE))
+            sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication};\nGRANT {privileges} ON *.* TO {_LOGIN};\n"
+            run_as_root(book.fleet[seen.account.node], seen.account.container, sql)
         new_nodes = [node for node in wanted.params.members() if node not in seen.labelled_nodes]
         make_folder = sh(
             "install -d -o @{user} -m 0755 @{folder}", user=MYSQL_UID, folder=metrics_folder(wanted.params)

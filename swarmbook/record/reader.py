@@ -16,6 +16,7 @@ from typing import Any
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import shell_quoted
 from swarmbook.model import ledger, states
+from swarmbook.model.command import read_details
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain, read_run
 from swarmbook.model.record import Approved, Failure, HeldPlan, Link, Record
@@ -324,9 +325,16 @@ class _RecordBuilder:
     def _handle_command(self, event: Event) -> None:
         seconds = float(event.get("seconds") or 0)
         host, text, tail = (str(event.get(key) or "") for key in ("host", "text", "tail"))
-        began = _parse_time(event.get("time")) - seconds  # the event's time is the command's end
+        # Unless the event gives the command's start, its time is the command's end.
+        began = float(event.get("began") or _parse_time(event.get("time")) - seconds)
         command = Command(
-            host=host, text=text.strip(), exit=int(event.get("exit") or 0), seconds=seconds, tail=tail, began=began
+            host=host,
+            text=text.strip(),
+            exit=int(event.get("exit") or 0),
+            seconds=seconds,
+            tail=tail,
+            began=began,
+            **read_details(event),
         )
         self._commands.append(command)
         if self._current_step is not None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -32,6 +31,8 @@ from swarmbook.record.page import (
     table,
     value_table,
 )
+from swarmbook.render.commands import command_blocks, describe_commands
+from swarmbook.render.transcript import transcript_html
 
 #: The signature status to show in a report that is written before the run is signed.
 SIGNATURE_PENDING = "added after this report was written; to verify it, run: swarmbook audit FOLDER"
@@ -363,45 +364,19 @@ def _step_html(step: StepRecord, budget: _CharacterBudget) -> Markup:
     tail = join_markup(tag("span", text) for text in counts if text)
     summary = tag("p", step.summary[:_MAX_TEXT_LENGTH]) if step.summary and not step.planned else ""
     heading = join_markup((step.heading, step_badge(step)), " ")
-    body = join_markup((summary, step_changes(step), _commands_html(step.commands, budget)))
+    body = join_markup(
+        (summary, step_changes(step), transcript_html(step.commands), _commands_html(step.commands, budget))
+    )
     return collapsible(heading, tail, body, printed=True)
 
 
 def _commands_html(commands: Sequence[Command], budget: _CharacterBudget) -> Markup:
-    """Render the commands. The same command on several hosts appears once."""
+    """Render all of a step's commands, collapsed."""
     if not commands:
-        return muted("No command was sent over SSH.")
-    groups: dict[tuple[str, int, str], list[Command]] = {}
-    for command in commands:
-        groups.setdefault((command.text, command.exit, command.tail), []).append(command)
-    parts = []
-    for at, ((text, exit_code, tail), ran) in enumerate(groups.items()):
-        hosts = Counter(command.host for command in ran)
-        hosts_by_count: dict[int, list[str]] = {}
-        for host, count in hosts.items():
-            hosts_by_count.setdefault(count, []).append(host)
-        where = "; ".join(_describe_repeats(names, count) for count, names in hosts_by_count.items())
-        ended = "exit 0" if exit_code == 0 else f"EXIT {exit_code}"
-        left_out = len(text) - _MAX_TEXT_LENGTH
-        shown = (
-            text if left_out <= 0 else f"{text[:_MAX_TEXT_LENGTH]}\n# ... {left_out:,} more characters in the ledger"
-        )
-        block = f"# {where}: {ended}, {max(command.seconds for command in ran):.2f} s\n{shown}"
-        block += f"\n{tail}" if tail else ""
-        budget.left -= len(block)
-        if budget.left < 0 and exit_code == 0:
-            parts.append(f"# {format_count(len(groups) - at, 'command')} more: see the ledger")
-            break
-        parts.append(block)
-    return tag("pre", join_markup(parts, "\n\n"))
-
-
-def _describe_repeats(hosts: list[str], count: int) -> str:
-    if count == 1:
-        return format_hosts(hosts)
-    if len(hosts) == 1:
-        return f"{format_hosts(hosts)} ({count} times)"
-    return f"{format_hosts(hosts)} (each {count} times)"
+        return muted("No request was sent.")
+    listing = "\n\n".join(command_blocks(commands, budget.left))
+    budget.left -= len(listing)
+    return collapsible("All commands", describe_commands(commands), tag("pre", listing), printed=True)
 
 
 # -- parameters --------------------------------------------------------------------------------------------------------

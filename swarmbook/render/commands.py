@@ -1,37 +1,87 @@
-"""Render a step's commands as a shell script and as HTML."""
+"""Render all of a step's recorded commands, in the order in which they ran."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 
 from swarmbook.base.markup import Markup, tag
-from swarmbook.base.text import format_count
-from swarmbook.model.transcript import Command
+from swarmbook.base.text import format_count, format_hosts
+from swarmbook.model.command import UNKNOWN_EXIT, Command, Via
+from swarmbook.render.transcript import transcript_html
+
+_MAX_TEXT_LENGTH = 4000
+#: A probe is shortened more, because its script is swarmbook's own plumbing.
+_MAX_QUERY_LENGTH = 600
+#: The number of characters that one step's list may have in a notebook.
+_MAX_STEP_LENGTH = 200_000
 
 
-def _by_host(commands: Iterable[Command]) -> dict[str, list[Command]]:
-    hosts: dict[str, list[Command]] = {}
+def _describe_repeats(hosts: list[str], count: int) -> str:
+    if count == 0:
+        return f"{format_hosts(hosts)} (not sent)"
+    if count == 1:
+        return format_hosts(hosts)
+    if len(hosts) == 1:
+        return f"{format_hosts(hosts)} ({count} times)"
+    return f"{format_hosts(hosts)} (each {count} times)"
+
+
+def _describe_exit(code: int) -> str:
+    if code == UNKNOWN_EXIT:
+        return "OUTCOME UNKNOWN"
+    return "exit 0" if code == 0 else f"EXIT {code}"
+
+
+def _block(ran: Sequence[Command]) -> str:
+    first = ran[0]
+    counts = Counter[str]()
+    for command in ran:
+        counts[command.host] += command.count
+    hosts_by_count: dict[int, list[str]] = {}
+    for host, count in counts.items():
+        hosts_by_count.setdefault(count, []).append(host)
+    where = "; ".join(_describe_repeats(names, count) for count, names in hosts_by_count.items())
+    via = "" if first.via is Via.SHELL else f", {first.via.value}"
+    head = f"# {where}{via}: {_describe_exit(first.exit)}, {max(command.seconds for command in ran):.2f} s"
+    limit = _MAX_QUERY_LENGTH if first.read_only else _MAX_TEXT_LENGTH
+    lines = [head, first.text[:limit]]
+    if len(first.text) > limit:
+        lines.append(f"# ... {len(first.text) - limit:,} more characters in the ledger")
+    return "\n".join([*lines, *(f"#   {line}" for line in first.tail.splitlines())])
+
+
+def command_blocks(commands: Iterable[Command], most: int) -> Iterator[str]:
+    """Describe each command and its outcome, in up to ``most`` characters. A failed command is never left out.
+
+    The same command on several hosts appears once.
+    """
+    groups: dict[tuple[str, int, str], list[Command]] = {}
     for command in commands:
-        hosts.setdefault(command.host, []).append(command)
-    return dict(sorted(hosts.items()))
+        groups.setdefault((command.text, command.exit, command.tail), []).append(command)
+    omitted = 0
+    for ran in groups.values():
+        block = _block(ran)
+        most -= len(block)
+        if most < 0 and ran[0].exit == 0:
+            omitted += 1
+        else:
+            yield block
+    if omitted:
+        yield f"# {format_count(omitted, 'command')} more: see the ledger"
 
 
-def as_script(commands: Iterable[Command]) -> str:
-    """Render the commands as a shell script, grouped by host. Durations and exit codes are comments."""
-    lines = []
-    for host, ran in _by_host(commands).items():
-        lines.append(f"# --- {host} ---")
-        for command in ran:
-            lines += [f"# {command.seconds:.2f} s, exit {command.exit}", command.text]
-            lines += [f"#   {line}" for line in command.tail.splitlines()]
-    return "\n".join(lines)
+def describe_commands(commands: Sequence[Command]) -> str:
+    """Count the requests and their hosts."""
+    requests = format_count(sum(command.count for command in commands), "request")
+    return f"{requests} on {format_count(len({command.host for command in commands}), 'host')}"
 
 
 def as_html(commands: Iterable[Command], picture: str = "") -> Markup:
-    """Render the script as a collapsed HTML section, below an optional picture. Without commands, return nothing."""
+    """Render the transcript, and below it a collapsed list of all commands. Without commands, return nothing."""
     ran = list(commands)
     if not ran:
         return Markup()
-    hosts = _by_host(ran)
-    head = f"{format_count(len(ran), 'command')} on {format_count(len(hosts), 'host')}, {sum(command.seconds for command in ran):.1f} s in total"
-    return tag("details", tag("summary", head), Markup(picture), tag("pre", as_script(ran)))
+    summary = tag("summary", f"{describe_commands(ran)}, with the probes and uploads")
+    listing = tag("pre", "\n\n".join(command_blocks(ran, _MAX_STEP_LENGTH)))
+    return Markup(transcript_html(ran) + tag("details", summary, Markup(picture), listing))

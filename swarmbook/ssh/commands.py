@@ -16,15 +16,37 @@ import re
 import shlex
 from collections.abc import Iterable
 
-__all__ = ["Script", "lines", "sh"]
+__all__ = ["Script", "lines", "main_command", "sh"]
 
 _PLACEHOLDER = re.compile(r"@(!?)\{(\w+)\}")
+#: One call of a stock program that configures a node. Other commands, such as those that move files, are routine.
+_MAIN_COMMAND = re.compile(
+    r"(docker (swarm|stack|node|network|volume|secret|config|service) (?!ls|inspect|ps)|docker (restart|stop|kill) "
+    r"|systemctl (enable|disable|start|stop|restart) |nft -f |mount |[pv][vg]create )[^\n;&|]*"
+)
 
 
 class Script(str):
     """Shell code in which every inserted value is quoted."""
 
-    __slots__ = ()
+    #: The commands in this script that a step's transcript shows: see :func:`main_command`.
+    main_commands: tuple[str, ...] = ()
+
+
+def _composed(text: str, parts: Iterable[object]) -> Script:
+    script = Script(text)
+    script.main_commands = tuple(command for part in parts for command in getattr(part, "main_commands", ()))
+    return script
+
+
+def main_command(script: Script, part: str = "") -> Script:
+    """Mark a command that matters to a reader. A script that contains the result shows that command in transcripts.
+
+    ``part`` selects a part of the script instead, such as the SQL that it sends.
+    """
+    marked = Script(script)
+    marked.main_commands = (part or str(script),)
+    return marked
 
 
 def sh(template: str, /, **values: object) -> Script:
@@ -46,11 +68,12 @@ def sh(template: str, /, **values: object) -> Script:
     unused = values.keys() - {place[1] for place in _PLACEHOLDER.findall(template)}
     if unused:
         raise KeyError(f"not in the template: {', '.join(sorted(unused))}")
-    return Script(
-        _PLACEHOLDER.sub(
-            lambda match: _require_script(values[match[2]]) if match[1] else _quote(values[match[2]]), template
-        )
+    text = _PLACEHOLDER.sub(
+        lambda match: _require_script(values[match[2]]) if match[1] else _quote(values[match[2]]), template
     )
+    if _MAIN_COMMAND.fullmatch(text):
+        return main_command(Script(text))
+    return _composed(text, (values[name] for is_code, name in _PLACEHOLDER.findall(template) if is_code))
 
 
 def _require_script(value: object) -> str:
@@ -69,4 +92,4 @@ def _quote(value: object) -> str:
 
 def lines(*scripts: Script) -> Script:
     """Join scripts with newlines."""
-    return Script("\n".join(scripts))
+    return _composed("\n".join(scripts), scripts)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import shlex
 import socket
 import threading
 import time
@@ -22,8 +23,9 @@ from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachabl
 from swarmbook.base.external_errors import describe_error, translate_errors
 from swarmbook.base.secrets import mask
 from swarmbook.base.wait import scaled
+from swarmbook.model.command import UNKNOWN_EXIT, Excerpt
 from swarmbook.model.node import Endpoint, Identity, Jump, Node
-from swarmbook.model.transcript import Transcript
+from swarmbook.model.transcript import Request, Transcript
 from swarmbook.ssh.channel import (
     MAX_OUTPUT_BYTES,
     CommandStreams,
@@ -35,6 +37,7 @@ from swarmbook.ssh.channel import (
     read_chunks,
 )
 from swarmbook.ssh.commands import Script
+from swarmbook.ssh.excerpts import command_excerpts, probe_excerpts
 from swarmbook.ssh.forwarding import forward_local_port
 from swarmbook.ssh.framing import Frame, FrameFilter, LoginStage
 from swarmbook.ssh.identities import KeySequence
@@ -48,7 +51,7 @@ from swarmbook.ssh.login_errors import (
     no_common_algorithms_error,
     sudo_error,
 )
-from swarmbook.ssh.probe import MOST_ANSWER, Probe
+from swarmbook.ssh.probe import MOST_ANSWER, Probe, read_facts
 from swarmbook.ssh.upload import receive_command
 from swarmbook.state.cluster import Cluster
 
@@ -108,7 +111,7 @@ class Host:
         self.node = node
         self.name = node.name
         self._cluster = cluster
-        self._transcript = transcript
+        self.transcript = transcript
         self._known_hosts = known_hosts or cluster.known_hosts
         self._read_only = read_only
         self.timeout_s = timeout_s
@@ -269,7 +272,7 @@ class Host:
             command: The command, as typed at a root shell. Several lines form an ``sh`` script.
             check: Raise if the exit code is not zero.
             timeout_s: The timeout, after which the remote process is killed too; by default the host's timeout.
-            quiet: Omit the command from the transcript, as for polling.
+            quiet: Record neither its output nor an excerpt, and show no progress, as for polling.
             most: The output limit in bytes.
             flow: Streamed input and output.
             root: Overrides :attr:`as_root`.
@@ -281,44 +284,59 @@ class Host:
             LoginRefused: The login cannot run commands, because of a forced command, an expired password or no shell.
             WorldError: The user cannot become root.
         """
-        self._refuse_changes()
+        self.refuse_changes()
         limit_s = timeout_s or self.timeout_s
+
+        def excerpts(output: Output) -> list[Excerpt]:
+            return [] if quiet else command_excerpts(command, output.stdout)
+
         return self._run(
-            command, check=check, timeout_s=limit_s, quiet=quiet, most=most, flow=flow or CommandStreams(), root=root
+            Request(self.name, command, quiet=quiet),
+            excerpts,
+            check=check,
+            timeout_s=limit_s,
+            most=most,
+            flow=flow or CommandStreams(),
+            root=root,
         )
 
     @property
     def _login_command(self) -> str:
         return f"swarmbook ssh {self.name}"
 
-    def _refuse_changes(self) -> None:
+    def refuse_changes(self) -> None:
+        """Raise :class:`ChangeRefused` during a plan, a verification or a step's observation."""
         if self._read_only():
             raise ChangeRefused(f"{self.name} is read-only while a step observes; only probes are allowed")
 
     def _run(
         self,
-        command: Script,
+        request: Request,
+        excerpts: Callable[[Output], list[Excerpt]] = lambda output: [],
         *,
         check: bool = True,
         timeout_s: float,
-        quiet: bool,
         most: int = MAX_OUTPUT_BYTES,
         flow: CommandStreams = CommandStreams(),  # noqa: B008 - frozen
         root: bool | None = None,
     ) -> Output:
         started = time.monotonic()
+        command = Script(request.text)
+        channel = None
+        output: Output | None = None
+        request.exit = UNKNOWN_EXIT
         frame = Frame()
         bounded = ("timeout", "-k", "5", f"{timeout_s:g}", *frame.shell_arguments(data=flow.sent is not None))
         output_filter = FrameFilter(frame, flow.sink) if flow.sink else None
         stage = LoginStage.ROOT
         timeout_advice = "if the node is only slow, increase wait_timeout"
-        progress = contextlib.nullcontext() if quiet else doing(self.name, command)
+        progress = contextlib.nullcontext() if request.quiet else doing(self.name, command)
         try:
             with progress, timed_call(CallKind.SSH, self.name):
                 channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s))
                 line = frame.command(self.node.user, *bounded, root=self.as_root if root is None else root)
                 stdin = frame.stdin_chunks(command, flow.sent)
-                output = execute(
+                framed = execute(
                     channel,
                     command=line,
                     timeout_s=timeout_s + KILL_GRACE_S,
@@ -327,9 +345,10 @@ class Host:
                     sink=output_filter,
                     stall_s=flow.stall_s,
                 )
-            stage, output = frame.extract(output_filter.finish(output) if output_filter else output)
-            if output.exit == _NO_EXIT_STATUS and not self.connection().transport.is_active():
+            stage, received = frame.extract(output_filter.finish(framed) if output_filter else framed)
+            if received.exit == _NO_EXIT_STATUS and not self.connection().transport.is_active():
                 raise EOFError("the connection closed before the command finished")
+            output = received
         except OutputTooLarge:
             raise CommandFailed(
                 f"a command on {self.name} exceeded the output limit; its output was discarded",
@@ -355,14 +374,17 @@ class Host:
                 next="run it again",
                 code=Code.CONNECTION_BROKE,
             ) from None
-        seconds = time.monotonic() - started
+        finally:
+            # Without a channel, nothing was sent. Without an output, the outcome is unknown.
+            if channel is not None and output is None:
+                self.transcript.add(request, time.monotonic() - started)
         if stage is not LoginStage.ROOT and output.exit != _NO_EXIT_STATUS:
             login_error = cannot_run_commands_error if stage is LoginStage.NOTHING_RAN else sudo_error
             raise login_error(self.name, self.node.user, self.node.ssh, output)
-        if not quiet:
-            self._transcript.record(
-                self.name, command, exit=output.exit, seconds=seconds, output=output.stderr or output.stdout
-            )
+        request.exit = output.exit
+        request.error = "" if request.quiet else output.stderr or output.stdout
+        request.excerpts = excerpts(output)
+        self.transcript.add(request, time.monotonic() - started)
         if output.exit in (
             _NO_EXIT_STATUS,
             *_SIGNAL_EXITS,
@@ -397,7 +419,7 @@ class Host:
 
         Args:
             timeout_s: The timeout; by default the host's timeout.
-            quiet: Omit the probe from the transcript, as for polling.
+            quiet: Show no progress, as for polling. Outside a step, the probe is then not recorded.
             root: Overrides :attr:`as_root`.
 
         Raises:
@@ -405,7 +427,14 @@ class Host:
             CommandFailed: The probe timed out or exceeded the output limit.
         """
         limit_s = timeout_s or self.timeout_s
-        output = self._run(probe.command, timeout_s=limit_s, quiet=quiet, most=MOST_ANSWER, root=root)
+
+        def excerpts(output: Output) -> list[Excerpt]:
+            with contextlib.suppress(ValueError):  # the probe reports an invalid output below
+                return probe_excerpts(probe.script, probe.shown, read_facts(output.stdout) if probe.shown else {})
+            return []
+
+        request = Request(self.name, probe.command, read_only=True, quiet=quiet)
+        output = self._run(request, excerpts, timeout_s=limit_s, most=MOST_ANSWER, root=root)
         return probe.answer(output.stdout, self.name)
 
     def put(self, path: str, content: str | bytes | Path, mode: int = 0o644) -> None:
@@ -416,7 +445,7 @@ class Host:
             content: Text or bytes, which are never logged; or a local file of any size.
             mode: The file's permissions.
         """
-        self._refuse_changes()
+        self.refuse_changes()
         if isinstance(content, Path):
             size = content.stat().st_size
             chunks = read_chunks(content)
@@ -426,9 +455,8 @@ class Host:
             chunks = iter([data])
         # Use the command's standard input, because the server may not offer SFTP.
         self._run(
-            receive_command({path: (size, mode)}),
+            Request(self.name, receive_command({path: (size, mode)})),
             timeout_s=self.timeout_s + size / _MIN_UPLOAD_RATE,
-            quiet=False,
             flow=CommandStreams(chunks),
         )
 
@@ -476,9 +504,15 @@ class Host:
             yield local
 
     @contextlib.contextmanager
-    def stream(self, *words: str) -> Iterator[Any]:
-        """Start a command, and yield a socket-like object for its standard input and output."""
+    def stream(self, *words: str, is_relay: bool = False) -> Iterator[Any]:
+        """Start a command, and yield a socket-like object for its standard input and output.
+
+        Args:
+            is_relay: The command only passes on requests that are recorded separately.
+        """
         frame = Frame()
+        request = Request(self.name, shlex.join(words), read_only=is_relay, quiet=True)
+        started = time.monotonic()
         channel = self.connection().transport.open_session(timeout=scaled(_CONNECT_TIMEOUT_S, self.timeout_s))
         with contextlib.closing(channel):
             channel.settimeout(self.timeout_s)
@@ -491,6 +525,9 @@ class Host:
                         self.name, self.node.user, self.node.ssh, Output(1, "", "the command did not start")
                     )
                 banner += byte
+            # Record the start, because the requests that the stream carries come after it.
+            request.text += "   # started"
+            self.transcript.add(request, time.monotonic() - started)
             yield channel
 
 

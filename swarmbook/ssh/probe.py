@@ -14,7 +14,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from typing import Generic, TypeVar
 
@@ -87,10 +87,13 @@ class Probe(Generic[T]):
     Args:
         script: The script, without :data:`SHELL_PROLOGUE`, which :attr:`command` adds.
         read: A pure function from the facts to the result. It raises, for example, ``ValueError`` for invalid facts.
+        shown: The facts that a step's transcript shows, which must hold no secret and no user data. Each maps to the
+            part of the script that reads it, or to an empty string for the pipeline that ends in that fact.
     """
 
     script: Script
     read: Callable[[Facts], T]
+    shown: Mapping[str, str] = field(default_factory=dict, hash=False)
 
     @property
     def command(self) -> Script:

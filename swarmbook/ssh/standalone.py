@@ -77,7 +77,7 @@ class StandaloneHost(Host):
             transport = None
             if self._route.jump is not None and jump is None:
                 name = f"{self.name}'s jump host"
-                via = StandaloneHost(name, self._route.jump, self._cluster, self._transcript, timeout_s=self.timeout_s)
+                via = StandaloneHost(name, self._route.jump, self._cluster, self.transcript, timeout_s=self.timeout_s)
                 transport = stack.enter_context(contextlib.closing(via)).connection().transport
                 jump = Jump(
                     ssh=via.node.ssh,

@@ -16,6 +16,7 @@ from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
+from swarmbook.net.sql import Connection, Recording
 
 #: Timeout for the server's greeting, a statement or a COMMIT. The endpoint holds a new client for up to 10 s.
 TIMEOUT_S = 15.0
@@ -107,10 +108,13 @@ def _translate_error(error: Exception, what: str, where: str) -> Exception:
     return DatabaseError(what, number=server, where=where, seen=describe_error(error), next="swarmbook status PARAMS")
 
 
-def log_in(where: str, host: str, port: int, login: Login, context: ssl.SSLContext) -> Session:
+def log_in(
+    where: str, host: str, port: int, login: Login, context: ssl.SSLContext, recording: Recording | None = None
+) -> Session:
     """Log in over TLS, or raise :class:`DatabaseError`. ``context`` verifies the server's certificate and name."""
     try:
-        connection = pymysql.connect(
+        connection = Connection(
+            recording,
             host=host,
             port=port,
             user=login.user,

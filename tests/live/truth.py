@@ -111,7 +111,7 @@ def _has_check_mark(output: str, number: str, title: str) -> bool:
     title = step_title(title)
     head = title if len(title) <= 38 else title[:37].rstrip()
     return any(
-        line.startswith(f"{number} ") and f"  {head}" in line and line.rstrip().endswith("✔")
+        line.startswith(f"{number} ") and f"  {head}" in line and line.rstrip().endswith(("✔", "done"))
         for line in output.splitlines()
     )
 

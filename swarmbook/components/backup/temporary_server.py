@@ -9,6 +9,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup.fetch import BACKUP_SETTINGS, MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
 from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT
+from swarmbook.components.galera.members import client_command
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -22,9 +23,9 @@ LOGIN = ("--user=mysql", f"--socket={SOCKET}")
 def readiness_probe(name: str) -> Probe[tuple[bool, str]]:
     """Build a probe that tells whether the server in a container responds, and gives its last log lines."""
     script = sh(
-        "docker exec @{name} mariadb @{login} -e 'SELECT 1' >/dev/null 2>&1 && echo yes | as alive\ndocker logs --tail 3 @{name} 2>&1 | as log",
+        "@!{select} >/dev/null 2>&1 && echo yes | as alive\ndocker logs --tail 3 @{name} 2>&1 | as log",
         name=name,
-        login=LOGIN,
+        select=client_command(*LOGIN, "-e", "SELECT 1", container=name),
     )
     return Probe(script, lambda facts: (bool(facts.get("alive")), line(" ".join(facts["log"]))))
 

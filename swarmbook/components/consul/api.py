@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import re
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -17,7 +19,10 @@ from swarmbook.base.sanitize import sanitize_data
 from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
+from swarmbook.components.consul.equivalents import stock_command
+from swarmbook.model.command import Excerpt, Via
 from swarmbook.model.node import Endpoint
+from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
 from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.ssh.probe import understood
@@ -26,6 +31,8 @@ from swarmbook.state.pki import Purpose
 T = TypeVar("T")
 
 _AUTH_HEADER = "X-Consul-Token"
+#: The paths whose responses the record keeps.
+_SAFE_RESPONSE = re.compile(r"kv/swarmbook/verify")
 
 
 class ConsulBusy(WorldError):
@@ -36,6 +43,16 @@ class ConsulUnreachable(WorldError):
     """An agent did not respond: it is down, or the swarm is replacing it."""
 
 
+def _describe_request(node: str, method: str, path: str, *, is_anonymous: bool) -> Request:
+    command = stock_command(method, path)
+    note = "   # without a token" if is_anonymous else ""
+    text = f"curl -X {method} https://{node}/v1/{path}{note}"
+    request = Request(node, text, Via.CONSUL, read_only=method == "GET", quiet=True)
+    if command or not request.read_only:
+        request.excerpts = [Excerpt(command + note if command else text)]
+    return request
+
+
 class ConsulApi:
     """One agent's API.
 
@@ -44,15 +61,23 @@ class ConsulApi:
         endpoint: The address at which this computer reaches the HTTPS API.
         ca: The CA file against which the agent's certificate is verified.
         adapter: Sends the requests, instead of a direct TLS connection.
+        transcript: Records the requests, without their bodies.
     """
 
     def __init__(
-        self, name: str, endpoint: Endpoint, ca: Path, token: Secret, adapter: BaseAdapter | None = None
+        self,
+        name: str,
+        endpoint: Endpoint,
+        ca: Path,
+        token: Secret,
+        adapter: BaseAdapter | None = None,
+        transcript: Transcript | None = None,
     ) -> None:
         self.name = name
         self._endpoint = endpoint
         self._ca = ca
         self._adapter = adapter
+        self._transcript = transcript
         self._base = f"https://{endpoint}/v1"
         self._session = requests.Session()
         limit_responses(self._session)
@@ -77,7 +102,7 @@ class ConsulApi:
 
     def with_token(self, token: Secret) -> ConsulApi:
         """Return a client for the same agent that uses another token."""
-        return ConsulApi(self.name, self._endpoint, self._ca, token, self._adapter)
+        return ConsulApi(self.name, self._endpoint, self._ca, token, self._adapter, self._transcript)
 
     def request_bootstrap_token(self) -> requests.Response:
         """Request the bootstrap token, which Consul issues only once."""
@@ -89,6 +114,19 @@ class ConsulApi:
         return self._send("GET", path, headers={_AUTH_HEADER: None}, body=None, query={}).status_code
 
     def _send(
+        self, method: str, path: str, headers: Mapping[str, str | None], body: Any, query: Mapping[str, str]
+    ) -> requests.Response:
+        request = _describe_request(self.name, method, path, is_anonymous=_AUTH_HEADER in headers)
+        with self._transcript.sending(request) if self._transcript else contextlib.nullcontext():
+            response = self._exchange(method, path, headers, body, query)
+            if not response.ok:
+                request.exit = 1
+                request.error = f"HTTP status {response.status_code}"
+            elif _SAFE_RESPONSE.fullmatch(path):
+                request.excerpts = [Excerpt(excerpt.text, response.text) for excerpt in request.excerpts]
+            return response
+
+    def _exchange(
         self, method: str, path: str, headers: Mapping[str, str | None], body: Any, query: Mapping[str, str]
     ) -> requests.Response:
         data = body if isinstance(body, (bytes, type(None))) else None
@@ -191,4 +229,5 @@ def retry_if_leader_exists(book: Book, consul: ConsulApi, what: str, query_consu
 def api(book: Book, name: str) -> ConsulApi:
     """Return a client for one node's agent that uses the management token."""
     token = book.cluster.secret("consul-management-token", book.params.consul_management_token, secrets.token)
-    return ConsulApi(name, book.reach(name, book.params.consul_https_port), book.authority(Purpose.CONSUL).file, token)
+    endpoint = book.reach(name, book.params.consul_https_port)
+    return ConsulApi(name, endpoint, book.authority(Purpose.CONSUL).file, token, transcript=book.transcript)

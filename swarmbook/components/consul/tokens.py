@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-import time
 import uuid
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
@@ -75,15 +74,8 @@ def write_token(book: Book, consul: ConsulApi, desired: Token) -> None:
 
     The call is idempotent. A replaced token is not deleted yet.
     """
-    started = time.monotonic()
     retry_while_busy(
         book, f"Consul has stored the token {desired.name}", lambda: _write_policy_and_token(consul, desired)
-    )
-    book.transcript.record(
-        consul.name,
-        f"consul acl policy create -name {desired.name} -rules - && consul acl token create -policy-name {desired.name}   # over the HTTPS API",
-        0,
-        time.monotonic() - started,
     )
 
 

@@ -7,7 +7,9 @@ import ssl
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
+from swarmbook.model.command import Excerpt, Via
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.transcript import Request
 
 
 def api_names(node: Node) -> list[str]:
@@ -29,7 +31,11 @@ def describe_api_access(book: Book, node: Node) -> str:
         book.engine(node.name).ping()
     except SwarmbookError as error:
         return f"connection failed: {error.seen}"
-    refused = _requires_client_certificate(book.reach(node.name, book.params.docker_api_port))
+    port = book.params.docker_api_port
+    command = f"curl --insecure https://localhost:{port}/_ping"
+    with book.transcript.sending(Request(node.name, command, Via.DOCKER, read_only=True)) as request:
+        refused = _requires_client_certificate(book.reach(node.name, port))
+        request.excerpts = [Excerpt(command, "refused without a client certificate" if refused else "accepted")]
     return "answers us, refuses strangers" if refused else "accepts clients without a certificate"
 
 

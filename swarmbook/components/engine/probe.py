@@ -72,6 +72,9 @@ class EngineState:
     foreign_swarm: bool = False
 
 
+_SHOW_UNIT = sh(
+    "systemctl show -p FragmentPath -p DropInPaths -p MainPID -p ActiveState -p UnitFileState docker.service"
+)
 _SCRIPT = sh(
     """unit= drop_ins= pid=0 active= enabled= info=
 while IFS== read -r what is; do
@@ -79,7 +82,7 @@ while IFS== read -r what is; do
     FragmentPath) unit=$is ;; DropInPaths) drop_ins=$is ;; MainPID) pid=$is ;; ActiveState) active=$is ;; UnitFileState) enabled=$is ;;
   esac
 done <<_
-$(systemctl show -p FragmentPath -p DropInPaths -p MainPID -p ActiveState -p UnitFileState docker.service 2>/dev/null)
+$(@!{show} 2>/dev/null)
 _
 [ "$active" != active ] || info=$(docker info --format '{{json .}}' 2>/dev/null)
 # dockerd --version takes 0.1 s. If the installed binary is running, docker info already has the version.
@@ -104,6 +107,7 @@ sha256sum @{folder}/key.pem 2>/dev/null | cut -d' ' -f1 | as key
 printf '%s\\n' "$info" | as info""",
     ownership=SWARM_OWNERSHIP,
     settings=SETTINGS,
+    show=_SHOW_UNIT,
     drop_in=DROP_IN,
     folder=FOLDER,
     undo=ROLLBACK_FOLDER,
@@ -148,7 +152,9 @@ def _parse_engine(facts: Facts) -> EngineState:
 
 
 #: Probes a node's engine, without contacting its API.
-ENGINE: Probe[EngineState] = Probe(lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _parse_engine)
+ENGINE: Probe[EngineState] = Probe(
+    lines(OS_RELEASE, RESOLV_CONF, _SCRIPT, DRIVER_FACTS), _parse_engine, shown={"active": _SHOW_UNIT}
+)
 
 #: Probes the API port in swarmbook's drop-in; None if there is no drop-in yet.
 API_PORT: Probe[int | None] = Probe(

@@ -91,8 +91,8 @@ def start_engine(book: Book, host: Host, before: EngineState) -> None:
 
 #: reset-failed clears systemd's start limit, which earlier failures may have reached.
 _RESTART_SCRIPT = sh(
-    "systemctl daemon-reload && systemctl reset-failed docker.service docker.socket 2>/dev/null; "
-    "systemctl restart docker.service"
+    "systemctl daemon-reload && systemctl reset-failed docker.service docker.socket 2>/dev/null; @!{restart}",
+    restart=sh("systemctl restart docker.service"),
 )
 
 

@@ -5,13 +5,16 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 import socket
+import time
 from collections.abc import Iterable, Sequence
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.model.checks import Check
+from swarmbook.model.command import Excerpt, Via
 from swarmbook.model.node import Node
+from swarmbook.model.transcript import Request, Transcript
 from swarmbook.params import Params
 from swarmbook.ssh.fleet import fan_out
 
@@ -92,7 +95,14 @@ def evaluate_open_ports(params: Params, node: Node, opened: Sequence[Port], *, b
     )
 
 
-def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *, before_wall: bool) -> list[Check]:
+def check_ports(
+    params: Params,
+    nodes: Sequence[Node],
+    ports: Sequence[Port],
+    *,
+    before_wall: bool,
+    transcript: Transcript | None = None,
+) -> list[Check]:
     """Try the TCP ports at each node's public address concurrently, and judge them with :func:`evaluate_open_ports`."""
     attempts = {}
     for node in nodes:
@@ -103,7 +113,14 @@ def check_ports(params: Params, nodes: Sequence[Node], ports: Sequence[Port], *,
 
     def is_exposed(attempt: tuple[Node, Port]) -> bool:
         node, port = attempt
+        started = time.monotonic()
         source = _try_connect(node.public_address, port.number)
+        if transcript is not None:
+            command = f"nc -z {node.public_address} {port.number}"
+            request = Request(
+                "here", command, Via.TCP, read_only=True, excerpts=[Excerpt(command, "open" if source else "closed")]
+            )
+            transcript.add(request, time.monotonic() - started)
         return bool(source) and not (
             AllowedSources.CLIENTS in port.users and _is_client(source, node, params.mariadb_clients)
         )
@@ -121,4 +138,6 @@ def public_port_checks(book: Book, *, before_wall: bool) -> list[Check]:
 
     UDP ports cannot be tested because nothing replies, but the same rules close them.
     """
-    return check_ports(book.params, book.nodes, cluster_ports(book.params), before_wall=before_wall)
+    return check_ports(
+        book.params, book.nodes, cluster_ports(book.params), before_wall=before_wall, transcript=book.transcript
+    )

@@ -228,4 +228,5 @@ true""",
         files=FILES,
     ),
     _parse_firewall,
+    shown={"admits": ""},
 )

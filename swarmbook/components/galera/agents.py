@@ -10,7 +10,11 @@ from functools import partial
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, LoginRefused, OutOfOrder, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    member_name,
+    service_name,
+)
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -88,7 +92,7 @@ class AgentStatus:
         return "neither"
 
 
-_SCRIPT = """c=$(@!{running} -q | head -n 1)
+_SCRIPT = """@!{find}
 [ -n "$c" ] || exit 0
 echo "$c" | as container
 docker exec "$c" curl -s -m @{seconds} http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
@@ -96,8 +100,8 @@ docker exec "$c" curl -s -m @{seconds} http://127.0.0.1:@{port}/ 2>/dev/null | a
 
 def agent_status_probe(params: Params, node: str, within_s: int = 3) -> Probe[AgentStatus | None]:
     """Build a probe for the agent on a node. The probe returns None if no member's agent responds there in time."""
-    running = docker_ps_command(service_name(params, node))
-    return Probe(sh(_SCRIPT, running=running, seconds=within_s, port=AGENT_PORT), parse_agent_status)
+    find = find_container(service_name(params, node))
+    return Probe(sh(_SCRIPT, find=find, seconds=within_s, port=AGENT_PORT), parse_agent_status)
 
 
 def parse_agent_status(facts: Facts) -> AgentStatus | None:

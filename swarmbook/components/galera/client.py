@@ -10,13 +10,14 @@ from typing import Any
 import pymysql
 from pymysql.constants import CLIENT, FIELD_TYPE
 
-from swarmbook.agent.paths import SOCKET
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import serving_writer
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
+from swarmbook.components.galera.root_session import socket_command
 from swarmbook.components.galera.sql import address_of
+from swarmbook.net.sql import Connection, Content, Recording, connect_through_stream
 from swarmbook.net.tls import FixedHostnameContext
 from swarmbook.params.accounts import password_name
 from swarmbook.ssh.channel import CommandStreams, Output, Sink
@@ -137,15 +138,14 @@ class Client:
             "write_timeout": params.wait_timeout,
         }
         with contextlib.ExitStack() as stack:
+            recording = Recording(self._book.transcript, self._host.name, Content.USER_DATA)
             if self._root:
-                socket = self._host.stream(
-                    "docker", "exec", "-i", self._container, "socat", "-", f"UNIX-CONNECT:{SOCKET}"
-                )
-                connection = pymysql.connect(user="root", ssl_disabled=True, defer_connect=True, **options)
-                connection.connect(stack.enter_context(socket))
+                stream = stack.enter_context(self._host.stream(*socket_command(self._container), is_relay=True))
+                connection = connect_through_stream(stream, recording, params.wait_timeout, **options)
             else:
                 ca = self._book.authority(Purpose.DATABASE)
-                connection = pymysql.connect(
+                connection = Connection(
+                    recording,
                     host="127.0.0.1",
                     port=stack.enter_context(self._host.forward(address_of(self._book, self._host.name), 3306)),
                     ssl=FixedHostnameContext.of(member_name(params, self._host.name), ca.bundle),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from swarmbook.book.shared_probes import cache_answer
-from swarmbook.components.galera.members import docker_ps_command
+from swarmbook.components.galera.members import find_container, select_command
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
@@ -13,9 +13,10 @@ from swarmbook.ssh.probe import Facts, Probe, line
 COUNTERS = ("cluster_size", "last_committed", "local_recv_queue", "flow_control_sent", "local_cert_failures")
 
 #: SHOW works without a quorum, unlike SELECT.
-_SCRIPT = """c=$(@!{running} -q | head -n 1)
+_QUERY = "SET wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'"
+_SCRIPT = """@!{find}
 [ -n "$c" ] || exit 0
-docker exec "$c" mariadb -NB -e "SET wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'" 2>/dev/null | as status"""
+@!{select} 2>/dev/null | as status"""
 
 
 def counters_probe(service: str) -> Probe[dict[str, object]]:
@@ -34,7 +35,7 @@ def counters_probe(service: str) -> Probe[dict[str, object]]:
             **counters,
         }
 
-    return Probe(sh(_SCRIPT, running=docker_ps_command(service)), read)
+    return Probe(sh(_SCRIPT, find=find_container(service), select=select_command(_QUERY)), read)
 
 
 def cache_counters(node: str, service: str, cursor: Any) -> None:

@@ -14,7 +14,11 @@ from dataclasses import dataclass, field, replace
 
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    client_command,
+    find_container,
+    service_name,
+)
 from swarmbook.components.galera.sql import VERIFY_SCHEMA
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import Script, sh
@@ -30,14 +34,13 @@ _MAX_SELECTED_TABLES = 200
 #: With binary logs on, a transaction keeps every table's metadata lock, and each further lock is slower to take.
 _TABLES_PER_SNAPSHOT = 1000
 
-# Runs the client in a member's container. The client has its own timeout there, because it would keep running after
-# `docker exec` is killed.
-_CLIENT_SCRIPT = """c=$(@!{running} -q | head -n 1)
+_CLIENT_OPTIONS = (
+    "--batch --raw --skip-column-names --binary-mode --skip-reconnect --default-character-set=utf8mb4 --database=mysql "
+    "--delimiter=//"
+)
+_CLIENT_SCRIPT = """@!{find}
 [ -n "$c" ] || { echo 'the member is not running' >&2; exit 1; }
-sql() {
-  docker exec -i "$c" timeout @{seconds} mariadb --batch --raw --skip-column-names --binary-mode --skip-reconnect \\
-    --default-character-set=utf8mb4 --database=mysql --delimiter=// --init-command=@{session} "$@"
-}
+sql() { @!{client} "$@"; }
 @!{work}"""
 _STATEMENTS_SCRIPT = "printf '%s' @{statements} | sql"
 
@@ -256,8 +259,10 @@ def parse_digests(output: Output, node: str) -> MemberDigests:
 
 
 def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
-    running = docker_ps_command(service_name(book.params, node))
-    script = sh(_CLIENT_SCRIPT, running=running, seconds=f"{timeout_s:.0f}", session=SESSION_SETTINGS, work=work)
+    find = find_container(service_name(book.params, node))
+    options = [*_CLIENT_OPTIONS.split(), f"--init-command={SESSION_SETTINGS}"]
+    client = client_command(*options, exec_options=["-i"], timeout_s=round(timeout_s))
+    script = sh(_CLIENT_SCRIPT, find=find, client=client, work=work)
     return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
 
 

@@ -10,7 +10,11 @@ from __future__ import annotations
 from swarmbook.agent.replica import CREATE_TABLE
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    select_command,
+    service_name,
+)
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.ssh.commands import sh
@@ -75,8 +79,8 @@ def _own_number(book: Book, node: str, sql: str) -> int:
 
 def _query(book: Book, node: str, sql: str) -> list[str]:
     script = sh(
-        'docker exec "$(@!{running} -q | head -n 1)" mariadb --batch --skip-column-names -e @{sql}',
-        running=docker_ps_command(service_name(book.params, node)),
-        sql=sql,
+        "@!{find}; @!{select}",
+        find=find_container(service_name(book.params, node)),
+        select=select_command(sql),
     )
     return book.fleet[node].run(script).stdout.split()

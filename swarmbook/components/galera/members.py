@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from swarmbook.params import Params
-from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.commands import Script, main_command, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
 Row = TypeVar("Row")
@@ -69,9 +69,30 @@ def running_containers_probe(service: str) -> Probe[tuple[str, ...]]:
     )
 
 
-_QUERY_SCRIPT = """c=$(@!{running} -q | head -n 1)
+def find_container(service: str, *extra_filters: str) -> Script:
+    """Build the line that sets the shell variable ``c`` to a service's running container, or to nothing."""
+    return sh("c=$(@!{running} -q | head -n 1)", running=docker_ps_command(service, *extra_filters))
+
+
+def client_command(
+    *options: str, container: str = "", exec_options: Sequence[str] = (), timeout_s: float = 0
+) -> Script:
+    """Build the command that starts the ``mariadb`` client as root, in a container or in that of :func:`find_container`."""
+    target = sh("@{container}", container=container) if container else sh('"$c"')
+    # The client would keep running in the container after `docker exec` is killed.
+    limit = ["timeout", f"{timeout_s:g}"] if timeout_s else []
+    start = ["docker", "exec", *exec_options]
+    return sh("@{start} @!{target} @{client}", start=start, target=target, client=[*limit, "mariadb", *options])
+
+
+def select_command(query: str, *options: str) -> Script:
+    """Build the command that prints a query's rows, in the container of :func:`find_container`."""
+    return client_command("--batch", "--skip-column-names", *options, "-e", query)
+
+
+_QUERY_SCRIPT = """@!{find}
 [ -n "$c" ] || exit 0
-docker exec "$c" mariadb --batch --raw --skip-column-names --default-character-set=utf8mb4 -e @{query} 2>/dev/null | as rows"""
+@!{select} 2>/dev/null | as rows"""
 
 
 def query_probe(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
@@ -86,9 +107,10 @@ def query_probe(service: str, query: str, row: Callable[..., Row]) -> Probe[tupl
         lines = [each for each in facts.get("rows", ()) if each]
         return tuple(row(*json.loads(each)) for each in lines[:-1]) if lines[-1:] == ["whole"] else None
 
-    return Probe(sh(_QUERY_SCRIPT, running=docker_ps_command(service), query=f"{query}; SELECT 'whole'"), read)
+    select = select_command(f"{query}; SELECT 'whole'", "--raw", "--default-character-set=utf8mb4")
+    return Probe(sh(_QUERY_SCRIPT, find=find_container(service), select=select), read)
 
 
 def sql_command(container: str, sql: str) -> Script:
     """Build the command that runs SQL as root in a member's container. The SQL must not contain secrets."""
-    return sh("docker exec @{container} mariadb -e @{sql}", container=container, sql=sql)
+    return main_command(client_command("-e", sql, container=container), f'mariadb -e "{sql}"')

@@ -213,7 +213,7 @@ def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "
         holder=port_owner_script(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
         milestones=_STARTUP_LOG_PATTERN,
     )
-    return Probe(script, lambda facts: read_member(facts, image=image, spec=spec))
+    return Probe(script, lambda facts: read_member(facts, image=image, spec=spec), shown={"wsrep": ""})
 
 
 def read_member(facts: Facts, *, image: bool, spec: str) -> Member:

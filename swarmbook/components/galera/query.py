@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -13,11 +12,11 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.secrets import Secret, mask
-from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.root_session import root_cursor
+from swarmbook.net.sql import Content, Recording
 from swarmbook.ssh.hosts import ChangeRefused, Host
 
 _READ_ONLY_TRANSACTION = 1792
@@ -57,15 +56,13 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
             code=Code.MEMBER_DOWN,
         )
     timeout_s = book.params.wait_timeout
-    started = time.monotonic()
-    failure = "interrupted"
     with (
         translate_errors(
             f"the statement failed on {service}",
             where=host.name,
             next="correct the statement, or: swarmbook status PARAMS",
         ),
-        root_cursor(host, containers[0], timeout_s) as cursor,
+        root_cursor(host, containers[0], timeout_s, Content.USER_DATA) as cursor,
     ):
         cursor.execute("SHOW STATUS LIKE 'wsrep_ready'")
         cursor.execute("SET SESSION wsrep_sync_wait = %s", (int(cursor.fetchall()[0][1] == "ON"),))
@@ -81,25 +78,19 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
                 seen=mask(str(error)),
                 next="write %s or %(name)s for each argument, and %% for a percent sign",
             ) from None
+        cursor.connection.recording = Recording(book.transcript, host.name, Content.WRITTEN)
         try:
             cursor.execute(text)
             result = _read_result(cursor)
             while cursor.nextset():  # a procedure can fail after its first result
                 pass
-            failure = ""
         except pymysql.Error as error:
-            failure = str(error)
             if error.args[0] == _READ_ONLY_TRANSACTION:
                 raise ChangeRefused(
                     f"{service} is read-only here. "
                     "A statement can write only on the writer, and not while planning, verifying or observing."
                 ) from None
             raise
-        finally:
-            command = f"mariadb --execute={shell_quoted(mask(text))}   # in the container of {service}"
-            book.transcript.record(
-                host.name, command, exit=int(bool(failure)), seconds=time.monotonic() - started, output=failure
-            )
         return result
 
 

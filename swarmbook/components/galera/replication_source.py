@@ -12,7 +12,7 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import docker_ps_command
+from swarmbook.components.galera.members import find_container, select_command
 from swarmbook.params import Params, load_params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
@@ -68,10 +68,11 @@ def replication_login(params: Params) -> tuple[str, str]:
 def replication_source_probe(service: str) -> Probe[str]:
     """Build a probe for the name of the source cluster. The probe returns an empty string unless this is a standby."""
     script = sh(
-        """c=$(@!{running} -q | head -n 1)
+        """@!{find}
 [ -n "$c" ] || exit 0
-docker exec "$c" mariadb --batch --skip-column-names -e 'SELECT source FROM swarmbook.following WHERE id = 1 AND wanted = 1' 2>/dev/null | as source""",
-        running=docker_ps_command(service),
+@!{select} 2>/dev/null | as source""",
+        find=find_container(service),
+        select=select_command("SELECT source FROM swarmbook.following WHERE id = 1 AND wanted = 1"),
     )
     return Probe(script, lambda facts: line("".join(facts.get("source", ()))))
 

@@ -4,25 +4,37 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-
-import pymysql
+from typing import Any
 
 from swarmbook.agent.paths import SOCKET
+from swarmbook.base.external_errors import translate_errors
+from swarmbook.net.sql import Content, Recording, connect_through_stream
 from swarmbook.ssh.hosts import Host
 
 
+def socket_command(container: str, socket: object = SOCKET) -> list[str]:
+    """Build the command that relays its standard input and output to a server's socket in a container."""
+    return ["docker", "exec", "-i", container, "socat", "-", f"UNIX-CONNECT:{socket}"]
+
+
 @contextlib.contextmanager
-def root_cursor(host: Host, container: str, timeout_s: int) -> Iterator[pymysql.cursors.Cursor]:
+def root_cursor(host: Host, container: str, timeout_s: float, content: Content = Content.OWN) -> Iterator[Any]:
     """Yield a cursor in autocommit mode. The caller must translate the driver's exceptions."""
-    connection = pymysql.connect(
-        user="root",
-        autocommit=True,
-        ssl_disabled=True,
-        defer_connect=True,
-        read_timeout=timeout_s,
-        write_timeout=timeout_s,
-    )
-    with host.stream("docker", "exec", "-i", container, "socat", "-", f"UNIX-CONNECT:{SOCKET}") as stream:
-        connection.connect(stream)
-        with contextlib.closing(connection), connection.cursor() as cursor:
-            yield cursor
+    recording = Recording(host.transcript, host.name, content)
+    with (
+        host.stream(*socket_command(container), is_relay=True) as stream,
+        contextlib.closing(connect_through_stream(stream, recording, timeout_s)) as connection,
+        connection.cursor() as cursor,
+    ):
+        yield cursor
+
+
+def run_as_root(host: Host, container: str, statements: str) -> None:
+    """Run swarmbook's own statements, each of which ends with a semicolon and a newline. Stop at the first error."""
+    host.refuse_changes()
+    with (
+        translate_errors(f"a statement failed on {host.name}", where=host.name, next="swarmbook status PARAMS"),
+        root_cursor(host, container, host.timeout_s) as cursor,
+    ):
+        for statement in filter(None, statements.split(";\n")):
+            cursor.execute(statement)

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
-
-import pymysql
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
@@ -18,11 +17,14 @@ from swarmbook.components.galera.members import (
     docker_ps_command,
     endpoint_name,
     endpoint_service,
+    find_container,
     member_name,
     service_name,
 )
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.model.phases import PhaseId
+from swarmbook.model.transcript import Request
+from swarmbook.net.sql import Connection, Content, Recording
 from swarmbook.net.tls import FixedHostnameContext
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
@@ -31,6 +33,9 @@ from swarmbook.state.pki import Purpose, issue_operator_certificate
 #: The account that swarmbook uses for verification, and the only schema that it may write to.
 VERIFIER = "swarmbook"
 VERIFY_SCHEMA = "swarmbook_verify"
+_TLS_OPTIONS = (
+    "--ssl-verify-server-cert --ssl-cert=OPERATOR.pem   # through an SSH tunnel, with a temporary certificate"
+)
 
 
 @contextlib.contextmanager
@@ -54,9 +59,13 @@ def connect(
     address = at or address_of(book, name, endpoint)
     ca = book.authority(Purpose.DATABASE)
     context = FixedHostnameContext.of(server_name, ca.bundle, issue_operator_certificate(ca)) if tls else None
+    recording = Recording(book.transcript, name, Content.OWN, f"the {endpoint} endpoint" if endpoint else "")
     with book.fleet[name].forward(address, 3306) as port:
+        login = Request(name, f"mariadb --user={VERIFIER} {_TLS_OPTIONS if tls else '--skip-ssl'}", read_only=True)
+        started = time.monotonic()
         try:
-            connection = pymysql.connect(
+            connection = Connection(
+                recording,
                 host="127.0.0.1",
                 port=port,
                 user=VERIFIER,
@@ -70,6 +79,8 @@ def connect(
         except Exception as error:
             if not is_external(error):
                 raise
+            login.exit = 1
+            login.error = describe_error(error)
             full = error.args[:1] == (1040,)
             raise WorldError(
                 f"cannot log in to {server_name}",
@@ -79,14 +90,8 @@ def connect(
                 next="swarmbook status PARAMS" if full else "swarmbook run PARAMS --from 07",
                 code=Code.TOO_MANY_CONNECTIONS if full else None,
             ) from None
-        book.transcript.record(
-            name,  # Record the command under the node's name, so that the order of the transcript is stable.
-            # Omit the tunnel's port, which no longer exists when the transcript is read.
-            f"mariadb --protocol=tcp --host=localhost --port=3306 --user={VERIFIER} --ssl-ca={ca.file} --ssl-verify-server-cert "
-            "--ssl-cert=OPERATOR.pem --ssl-key=OPERATOR.key   # through an SSH tunnel, with a temporary certificate",
-            0,
-            0.0,
-        )
+        finally:
+            book.transcript.add(login, time.monotonic() - started)
         with (
             translate_errors(f"a statement failed on {server_name}", where=name, next=f"swarmbook logs PARAMS {name}"),
             contextlib.closing(connection),
@@ -105,9 +110,10 @@ class ContainerAddress:
 def container_address_probe(service: str) -> Probe[ContainerAddress]:
     """Build a probe for a service's container address on the bridge. The node cannot reach overlay addresses."""
     script = sh(
-        """c=$(@!{containers} -q | head -n 1)
+        """@!{find}
 [ -n "$c" ] || { @!{containers} -a --format '{{.Status}}' | head -n 1 | as ended; exit; }
 docker network inspect --format "{{(index .Containers \\"$c\\").IPv4Address}}" docker_gwbridge | as address""",
+        find=find_container(service),
         containers=docker_ps_command(service),
     )
 

@@ -11,7 +11,10 @@ from swarmbook.agent.paths import DATA, RUN, SERVER_STATUS
 from swarmbook.base.errors import WorldError
 from swarmbook.base.text import describe_progress
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    service_name,
+)
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
@@ -51,8 +54,8 @@ class MemberTasks:
 def tasks_probe(service: str) -> Probe[MemberTasks]:
     """Build a probe for the tasks of a member's service. A member that is not running has none."""
     script = sh(
-        'docker exec "$(@!{running} -q | head -n 1)" sh -c @{measure} 2>/dev/null | as tasks',
-        running=docker_ps_command(service),
+        '@!{find}; docker exec "$c" sh -c @{measure} 2>/dev/null | as tasks',
+        find=find_container(service),
         measure=_MEASURE_TASKS,
     )
     return Probe(script, _parse_tasks)

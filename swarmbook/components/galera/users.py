@@ -17,9 +17,9 @@ from nacl.bindings import crypto_scalarmult_ed25519_base
 
 from swarmbook.base.secrets import Secret, register
 from swarmbook.components.galera.catalog import Catalog
-from swarmbook.components.galera.members import docker_ps_command
+from swarmbook.components.galera.members import find_container, select_command
 from swarmbook.params.kinds import USER_PATTERN
-from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
 
 ED25519 = "ed25519"
@@ -109,10 +109,10 @@ _QUERY = (
     f"AND User REGEXP '^{USER_PATTERN}$'; "
     "SELECT 'whole'"
 )
-_SCRIPT = """c=$(@!{running} -q | head -n 1)
+_SCRIPT = """@!{find}
 [ -n "$c" ] || exit 0
 echo "$c" | as container
-docker exec "$c" mariadb --batch --raw --skip-column-names -e @{query} 2>/dev/null | as logins"""
+@!{select} 2>/dev/null | as logins"""
 
 
 def logins_probe(service: str, names: Iterable[str], subject: str) -> Probe[Logins | None]:
@@ -121,7 +121,7 @@ def logins_probe(service: str, names: Iterable[str], subject: str) -> Probe[Logi
     The probe returns None if the member does not serve.
     """
     query = _QUERY.replace("SUBJECT", subject).replace("NAMES", ", ".join(f"'{name}'" for name in names))
-    return Probe(sh(_SCRIPT, running=docker_ps_command(service), query=query), read_logins)
+    return Probe(sh(_SCRIPT, find=find_container(service), select=select_command(query, "--raw")), read_logins)
 
 
 def read_logins(facts: Facts) -> Logins | None:
@@ -190,10 +190,3 @@ def account_statements(logins: Mapping[str, Login], to_drop: Sequence[str]) -> s
                 f"GRANT ALL PRIVILEGES ON {scope} TO '{name}'@'%'{'' if login.schema else ' WITH GRANT OPTION'};"
             )
     return "\n".join([*sql, ""])
-
-
-def run_sql_file_command(container: str, file: str) -> Script:
-    """Build the command that runs an SQL file from the node as root in a member's container, and then deletes it."""
-    return sh(
-        "trap 'rm -f '@{file} EXIT; docker exec -i @{container} mariadb < @{file}", container=container, file=file
-    )

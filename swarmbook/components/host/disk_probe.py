@@ -114,7 +114,7 @@ def second_disk_probe(device: str) -> Probe[Disk]:
     only = sh('"$(readlink -f @{device})"', device=device) if device else sh("-e 1,2,7,11")
     disks = sh(_DISKS_SCRIPT, at=MOUNT_POINT, only=only, device=device or "/dev/null", guard=MOUNT_DROP_IN_FILE)
     script = lines(sh(_KERNEL_FEATURES_SCRIPT), disks)
-    return Probe(script, lambda facts: read_disk(facts, device))
+    return Probe(script, lambda facts: read_disk(facts, device), shown={"mount": "", "under": ""})
 
 
 #: The layers from the bottom up, the topmost device, and whether the top layer is incomplete.

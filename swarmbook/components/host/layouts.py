@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from swarmbook.components.host.engine_data import MOUNT_POINT
-from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.commands import Script, lines, main_command, sh
 
 #: The name of the only partition. It is written with the partition table, so the first write identifies the disk.
 PARTITION_NAME = "swarmbook-docker"
@@ -198,13 +198,13 @@ def create_layer_commands(layout: Layout, disk: str, layers: Sequence[str], bare
     """List one idempotent command for each of the missing ``layers``, from the bottom up."""
     device = filesystem_device(layout, disk, bare)
     kind = "lvm" if PHYSICAL_VOLUME in layout.layers else "linux"
+    partition = sh(
+        "echo @{table} | sfdisk -q --label gpt --wipe always --wipe-partitions always @!{disk}",
+        table=f"type={kind}, name={PARTITION_NAME}",
+        disk=_resolved_device(disk),
+    )
     commands = {
-        PARTITION_TABLE: sh(
-            "echo @{table} | sfdisk -q --label gpt --wipe always --wipe-partitions always @!{disk} && @!{settle}",
-            table=f"type={kind}, name={PARTITION_NAME}",
-            disk=_resolved_device(disk),
-            settle=_UDEV_SETTLE,
-        ),
+        PARTITION_TABLE: sh("@!{partition} && @!{settle}", partition=main_command(partition), settle=_UDEV_SETTLE),
         PHYSICAL_VOLUME: sh("pvcreate -q -y @!{partition}", partition=_partition(disk)),
         VOLUME_GROUP: sh("vgcreate -q -y docker @!{partition}", partition=_partition(disk)),
         DATA_VOLUME: sh(
@@ -213,8 +213,8 @@ def create_layer_commands(layout: Layout, disk: str, layers: Sequence[str], bare
             settle=_UDEV_SETTLE,
         ),
         THIN_POOL: sh(_MAKE_POOL, folder=_THIN_POOL_PROFILE.rpartition("/")[0], profile=_THIN_POOL_PROFILE),
-        BTRFS: sh(_MAKE_BTRFS, device=device),
-        XFS: sh(_MAKE_XFS, device=device),
+        BTRFS: main_command(sh(_MAKE_BTRFS, device=device)),
+        XFS: main_command(sh(_MAKE_XFS, device=device)),
     }
     return [commands[layer] for layer in layers]
 

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.ssh.commands import Script, lines, sh
+from swarmbook.ssh.commands import Script, lines, main_command, sh
 from swarmbook.ssh.probe import Facts, Probe, device, line, word
 
 #: The record's directory on the node. It is outside /etc/swarmbook, which is deleted with the engine's settings, before
@@ -52,6 +52,7 @@ def with_package_tracking(
         further: A script that prints additional package names.
         folder: The record's directory.
     """
+    packages = list(packages)
     return sh(
         """@!{listed}
 @!{settle}
@@ -66,7 +67,7 @@ settle '' && exit $code""",
         packages=packages,
         further=further or sh(""),
         folder=folder,
-        install=install,
+        install=main_command(install, install.replace('"$@"', " ".join(packages))),
     )
 
 

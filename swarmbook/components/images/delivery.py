@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
@@ -102,7 +101,7 @@ def build_and_test(book: Book, architecture: str) -> None:
 
     The images are not pinned.
     """
-    engine = ensure_engine()
+    engine = ensure_engine().recording_to(book.transcript)
     emulated = foreign_architecture(engine.info(), architecture)
 
     def build(name: str) -> None:
@@ -115,7 +114,7 @@ def build_and_test(book: Book, architecture: str) -> None:
 
 def check_lab_images(book: Book) -> None:
     """Test the Consul image that the lab provider has built, and may have preloaded into the machines."""
-    engine = ensure_engine()
+    engine = ensure_engine().recording_to(book.transcript)
     tag = image_of(book, "consul")
     if has_verified_image(engine, tag):
         ensure_tested(engine, tag, book.params.wait_timeout)
@@ -140,6 +139,8 @@ def _find_or_build(book: Book, names: Iterable[str], engines: Mapping[str, Engin
     """
     recipes = {name: recipe_of(book.params, name) for name in names}
     local_running = local_engine()
+    if local_running is not None:
+        local_running = local_running.recording_to(book.transcript)
     nodes = sorted(engines, key=lambda node: node not in book.params.managers())
     candidates = [*([local_running] if local_running is not None else []), *(engines[node] for node in nodes)]
     sources: dict[str, tuple[str, Engine]] = {}
@@ -149,7 +150,7 @@ def _find_or_build(book: Book, names: Iterable[str], engines: Mapping[str, Engin
         if source is not None:
             sources[name] = tag, source
     if to_build := {name: recipe for name, recipe in recipes.items() if name not in sources}:
-        local = local_running or ensure_engine()
+        local = local_running or ensure_engine().recording_to(book.transcript)
         architecture = architecture_to_emulate(book, local)
 
         def build(recipe: Recipe) -> str:
@@ -263,7 +264,6 @@ def _send(
     *,
     packed: bool,
 ) -> None:
-    started = time.monotonic()
     try:
         with doing(", ".join(nodes), f"docker load   # {' '.join(archive)}"):
             send_images(source, list(archive), {node: engines[node] for node in nodes}, packed=packed)
@@ -276,10 +276,3 @@ def _send(
         )
         seen = f"{error.seen}\n{free_space}"
         raise WorldError(error.what, where=error.where, seen=seen, next=error.next, code=error.code) from None
-    for node in nodes:
-        book.transcript.record(
-            node,
-            f"docker load   # {' '.join(archive)}, streamed from {source.name} over the API",
-            0,
-            time.monotonic() - started,
-        )

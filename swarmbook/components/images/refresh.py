@@ -27,7 +27,7 @@ def refresh_images(book: Book) -> dict[str, str]:
     """
     # For a lab, also rebuild the machine image. Only machines that are created afterwards use the new image.
     names = (*images_of(book), *(("node",) if book.params.provider == "lab" else ()))
-    local = ensure_engine()
+    local = ensure_engine().recording_to(book.transcript)
     recipes = {
         name: with_deployed_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, local))
         for name in names

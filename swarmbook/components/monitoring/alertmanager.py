@@ -15,7 +15,10 @@ from swarmbook.base.errors import UsageError, WaitTimeout
 from swarmbook.base.secrets import mask
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.members import docker_ps_command, monitoring_service
+from swarmbook.components.galera.members import (
+    find_container,
+    monitoring_service,
+)
 from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.monitoring.silences import INHIBIT_RULES
 from swarmbook.model.checks import Check
@@ -131,10 +134,10 @@ def deliveries_probe(service: str) -> Probe[tuple[Counter[tuple[str, bool]], lis
         return counts, [each for each in facts["errors"] if each]
 
     script = sh(
-        """c=$(@!{running} -q | head -n 1)
+        """@!{find}
 docker exec "$c" watch-prometheus notifications | as counters
 docker logs --tail 200 "$c" 2>&1 | grep 'receiver=test-\\|err="test-' | as errors""",
-        running=docker_ps_command(service),
+        find=find_container(service),
     )
     return Probe(script, read)
 
@@ -180,8 +183,8 @@ def send_test_alert(book: Book) -> list[Check]:
         '--annotation=next="No action is required."',
     ]
     add = sh(
-        'docker exec "$(@!{running} -q | head -n 1)" amtool --alertmanager.url=http://127.0.0.1:9093 alert add @{alert}',
-        running=docker_ps_command(service),
+        '@!{find}; docker exec "$c" amtool --alertmanager.url=http://127.0.0.1:9093 alert add @{alert}',
+        find=find_container(service),
         alert=alert,
     )
     host.run(add)

@@ -13,9 +13,12 @@ import requests
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.sanitize import sanitize_data
+from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import monitoring_service
 from swarmbook.components.galera.sql import container_address_probe
+from swarmbook.model.command import Via
+from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
 from swarmbook.ssh.probe import line, understood
 
@@ -68,17 +71,24 @@ class Series:
 class Prometheus:
     """A client for the Prometheus on ``node``, reached through a port that is forwarded to the local loopback."""
 
-    def __init__(self, node: str, port: int) -> None:
+    def __init__(self, node: str, port: int, transcript: Transcript | None = None) -> None:
         self.node = node
+        self._transcript = transcript
         self._base = f"http://127.0.0.1:{port}/api/v1"
         self._session = requests.Session()
         limit_responses(self._session)
         self._session.trust_env = False  # a proxy from the environment could not reach the local port
 
     def _get(self, path: str, **query: str) -> Any:
+        command = f"curl http://localhost:{PORT}/api/v1/{path}"
+        if "query" in query:
+            command += f" --data-urlencode {shell_quoted('query=' + query['query'])}"
+        request = Request(self.node, command, Via.PROMETHEUS, read_only=True, quiet=True)
         try:
-            answer = self._session.get(f"{self._base}/{path}", params=query, timeout=_TIMEOUT_S)
-            text = answer.text
+            with self._transcript.sending(request) if self._transcript else contextlib.nullcontext():
+                answer = self._session.get(f"{self._base}/{path}", params=query, timeout=_TIMEOUT_S)
+                text = answer.text
+                request.exit = int(not answer.ok)
         except Exception as error:
             if not is_external(error):
                 raise
@@ -191,4 +201,4 @@ def prometheus(book: Book) -> Iterator[Prometheus]:
     """
     node, address = locate_prometheus(book)
     with book.fleet[node].forward(address, PORT) as port:
-        yield Prometheus(node, port)
+        yield Prometheus(node, port, book.transcript)

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from swarmbook.components.backup.fetch import SMALL_ADDRESS_SPACE
 from swarmbook.components.galera.option_files import temporary_server_script
+from swarmbook.components.galera.root_session import socket_command
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.components.sql.dependencies import triggered_changes
 from swarmbook.components.sql.schema import Definition, SchemaObject, in_creation_order, table_type, user_databases
@@ -180,11 +181,12 @@ def scratch_server(
     )
     storage = "--tmpfs=/tmp" if len(definitions) + new_tables <= _MAX_TABLES_IN_MEMORY else "--volume=/tmp"
     start = [*_DOCKER_RUN.split(), storage, f"--name={container}", deployed_image(target.book, "galera"), "-c", script]
-    attach = ["docker", "exec", "-i", container, "socat", "-", "UNIX-CONNECT:/tmp/socket"]
+    attach = socket_command(container, "/tmp/socket")  # noqa: S108 - private to the container
     name = "a temporary server"
     with connect_through_pipe(host, start, name, params.wait_timeout, user="mysql") as admin:
         target.server.reset_session()
-        _copy_settings_and_accounts(target.server, admin)
-        _create_objects(target.server, admin, definitions)
+        with admin.connection.in_bulk("copy the settings, accounts and definitions to a temporary server"):
+            _copy_settings_and_accounts(target.server, admin)
+            _create_objects(target.server, admin, definitions)
         with connect_through_pipe(host, attach, name, params.wait_timeout, user=_LIMITED_USER) as limited:
             yield Scratch(cluster=target.server, admin=admin, limited=limited)

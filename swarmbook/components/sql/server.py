@@ -13,6 +13,7 @@ import pymysql
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import mask
+from swarmbook.net.sql import Content, Recording, connect_through_stream
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
 
@@ -113,22 +114,15 @@ class Server:
 
 @contextlib.contextmanager
 def connect_through_pipe(
-    host: Host, command: Sequence[str], name: str, timeout_s: float, user: str = "root"
+    host: Host, command: Sequence[str], name: str, timeout_s: float, user: str = "root", *, is_member: bool = False
 ) -> Iterator[Server]:
     """Log in to a server through ``command``, which runs on the node and relays stdin and stdout to the Unix socket."""
-    connection = pymysql.connect(
-        user=user,
-        autocommit=True,
-        ssl_disabled=True,
-        defer_connect=True,
-        read_timeout=timeout_s,
-        write_timeout=timeout_s,
-    )
-    server = Server(connection, name)
-    with host.stream(*command) as stream:
-        with server.errors():
-            connection.connect(stream)
+    recording = Recording(host.transcript, host.name, Content.USER_DATA, "" if is_member else name)
+    with host.stream(*command, is_relay=is_member) as stream:
+        with Server(None, name).errors():
+            connection = connect_through_stream(stream, recording, timeout_s, user=user)
         with contextlib.closing(connection):
+            server = Server(connection, name)
             # Disable the time limit, which could abort a schema change on one member while it succeeds on the others.
             server.rows("SET SESSION max_statement_time = 0, wait_timeout = 31536000")
             yield server

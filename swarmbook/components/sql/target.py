@@ -8,13 +8,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from swarmbook.agent.paths import SOCKET
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, find_writer
 from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.root_session import socket_command
 from swarmbook.components.sql.server import Server, connect_through_pipe
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, number
@@ -150,8 +150,8 @@ def required_space(size: int, binlog_days: int) -> int:
 
 @contextlib.contextmanager
 def _connect(book: Book, node: str, agent: AgentStatus, timeout_s: float) -> Iterator[Server]:
-    command = ["docker", "exec", "-i", agent.container, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
-    with connect_through_pipe(book.fleet[node], command, f"the member on {node}", timeout_s) as server:
+    command = socket_command(agent.container)
+    with connect_through_pipe(book.fleet[node], command, f"the member on {node}", timeout_s, is_member=True) as server:
         server.rows("SET SESSION wsrep_sync_wait = 1")
         yield server
 

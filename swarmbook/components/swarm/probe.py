@@ -93,6 +93,7 @@ LOCAL_SWARM_STATE: Probe[LocalSwarmState] = Probe(
         ownership=SWARM_OWNERSHIP,
     ),
     _parse_local,
+    shown={"swarm": ""},
 )
 
 

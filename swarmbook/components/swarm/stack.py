@@ -9,7 +9,6 @@ import hashlib
 import hmac
 import json
 import re
-import time
 from collections.abc import Container, Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -159,11 +158,8 @@ def create_secrets(
     for name, content in contents.items():
         if name in existing or secret_base(name) not in planned:
             continue
-        started = time.monotonic()
         data = content.encode() if isinstance(content, str) else content
         engine.create_secret(name, data, labels={CLUSTER_LABEL: book.cluster.name, **labels})
-        command = sh("docker secret create @{name} -", name=name)
-        book.transcript.record(manager, f"{command}   # content over standard input", 0, time.monotonic() - started)
 
 
 def plan_configs(desired: Iterable[str], existing: Container[str]) -> list[Change]:
@@ -177,7 +173,4 @@ def create_configs(
     """Apply the changes of :func:`plan_configs`. Each config gets the cluster's label and ``labels``."""
     for change in changes:
         name = change.name
-        started = time.monotonic()
         book.engine(manager).create_config(name, contents[name].encode(), {CLUSTER_LABEL: book.cluster.name, **labels})
-        command = f"docker config create {name} - <<'END'\n{contents[name]}END"
-        book.transcript.record(manager, command, 0, time.monotonic() - started)

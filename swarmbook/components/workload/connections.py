@@ -13,6 +13,7 @@ from swarmbook.components.endpoint.addresses import published_endpoints
 from swarmbook.components.galera.members import endpoint_name, endpoint_service, member_name, service_name
 from swarmbook.components.galera.sql import container_address_probe
 from swarmbook.model.node import Endpoint
+from swarmbook.net.sql import Content, Recording
 from swarmbook.net.tls import FixedHostnameContext
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose
@@ -41,11 +42,19 @@ def login_of(book: Book) -> Login:
 class DirectConnector:
     """Connects to a published port of a node. ``context`` verifies the certificate against that address."""
 
-    def __init__(self, name: str, endpoint: Endpoint, login: Login, context: FixedHostnameContext) -> None:
+    def __init__(
+        self,
+        name: str,
+        endpoint: Endpoint,
+        login: Login,
+        context: FixedHostnameContext,
+        recording: Recording | None = None,
+    ) -> None:
         self.name = name
         self._endpoint = endpoint
         self._login = login
         self._context = context
+        self._recording = recording
 
     def open(self) -> Session:
         """Open a session."""
@@ -55,6 +64,7 @@ class DirectConnector:
             self._endpoint.port,
             login=self._login,
             context=self._context,
+            recording=self._recording,
         )
 
 
@@ -64,12 +74,15 @@ class SshConnector:
     ``context`` verifies the certificate against the name that applications use for the service.
     """
 
-    def __init__(self, host: Host, service: str, login: Login, context: FixedHostnameContext) -> None:
+    def __init__(
+        self, host: Host, service: str, login: Login, context: FixedHostnameContext, recording: Recording | None = None
+    ) -> None:
         self.name = host.name
         self._host = host
         self._service = service
         self._login = login
         self._context = context
+        self._recording = recording
         self._lock = threading.Lock()
         self._tunnel = contextlib.ExitStack()
         self._port = 0
@@ -83,6 +96,7 @@ class SshConnector:
                 port=self._local_port(),
                 login=self._login,
                 context=self._context,
+                recording=self._recording,
             )
         except DatabaseError:
             with self._lock:
@@ -125,16 +139,24 @@ class SshConnector:
         self._tunnel.close()
 
 
-def role_connectors(book: Book, role: str) -> list[DirectConnector | SshConnector]:
-    """Return one connector per node for a role. They use the published port if there is one, or else SSH."""
+def role_connectors(book: Book, role: str, *, recorded: bool = True) -> list[DirectConnector | SshConnector]:
+    """Return one connector per node for a role. They use the published port if there is one, or else SSH.
+
+    Without ``recorded``, the caller must record a summary of the statements.
+    """
     login = login_of(book)
     context = _tls_context_factory(book)
-    endpoints = published_endpoints(book, role)
-    if endpoints:
-        return [DirectConnector(node, endpoint, login, context(endpoint.host)) for node, endpoint in endpoints.items()]
+
+    def recording(node: str) -> Recording | None:
+        return Recording(book.transcript, node, Content.OWN, f"the {role} endpoint") if recorded else None
+
+    if endpoints := published_endpoints(book, role):
+        return [
+            DirectConnector(node, end, login, context(end.host), recording(node)) for node, end in endpoints.items()
+        ]
     tls_context = context(endpoint_name(book.params, role))
     service = endpoint_service(book.params, role)
-    return [SshConnector(book.fleet[node], service, login, tls_context) for node in book.ready()]
+    return [SshConnector(book.fleet[node], service, login, tls_context, recording(node)) for node in book.ready()]
 
 
 def member_connectors(book: Book) -> Mapping[str, SshConnector]:
@@ -143,7 +165,13 @@ def member_connectors(book: Book) -> Mapping[str, SshConnector]:
     context = _tls_context_factory(book)
     params = book.params
     return {
-        node: SshConnector(book.fleet[node], service_name(params, node), login, context(member_name(params, node)))
+        node: SshConnector(
+            book.fleet[node],
+            service_name(params, node),
+            login,
+            context(member_name(params, node)),
+            Recording(book.transcript, node, Content.OWN),
+        )
         for node in book.ready(params.members())
     }
 

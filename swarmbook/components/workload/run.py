@@ -18,6 +18,8 @@ from swarmbook.components.galera.members import member_name
 from swarmbook.components.workload.connections import member_connectors, role_connectors
 from swarmbook.components.workload.folder import create_workload_folder, load_figures, mark_tables_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
+from swarmbook.model.command import Excerpt, Via
+from swarmbook.model.transcript import Request
 from swarmbook.render.load import draw_load, format_latency
 from swarmbook.workload import accounts
 from swarmbook.workload.accounts import TOTAL_BALANCE
@@ -29,6 +31,7 @@ from swarmbook.workload.session import Client, Connector, Session
 from swarmbook.workload.tally import Counters
 
 #: Seconds to wait for a member that went down during the run.
+_SUMMARY = "-- the sample application creates its tables, and commits transfers through the endpoint"
 _RETRY_TIMEOUT_S = 90.0
 T = TypeVar("T")
 
@@ -91,16 +94,22 @@ def run_workload(
     current_writer(book)
     folder = create_workload_folder(book.cluster.name)
     application = Application(
-        role_connectors(book, "writer"), role_connectors(book, "reader"), folder, book.params.use_connections
+        role_connectors(book, "writer", recorded=False),
+        role_connectors(book, "reader", recorded=False),
+        folder,
+        book.params.use_connections,
     )
+    summary = Request("here", _SUMMARY, Via.SQL, excerpts=[Excerpt(_SUMMARY)])
     try:
-        application.prepare()
-        with application:
-            try:
-                application.run_for(seconds, on_progress, enough=enough)
-            except KeyboardInterrupt:
-                if not stoppable:
-                    raise
+        with book.transcript.sending(summary):
+            application.prepare()
+            with application:
+                try:
+                    application.run_for(seconds, on_progress, enough=enough)
+                except KeyboardInterrupt:
+                    if not stoppable:
+                        raise
+            summary.count = max(compute_figures(application.snapshot()).acknowledged, 1)
     except BaseException:
         with contextlib.suppress(SwarmbookError):  # Ignore a failure, because the next run drops any leftover tables.
             drop_tables(book)

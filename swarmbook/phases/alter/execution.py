@@ -47,7 +47,6 @@ def finish_copy(target: Target, id: str) -> None:
 
 def _require_equal_copy(target: Target, copy: TableCopy, original: str) -> None:
     server = target.server
-    started = time.monotonic()
     with doing(target.node, f"comparing {copy.table} with its copy"):
         differences = row_differences(server, copy.table, copy.new)
     if part := table_difference(original, definition_of(server, copy.table).sql):
@@ -55,8 +54,6 @@ def _require_equal_copy(target: Target, copy: TableCopy, original: str) -> None:
     triggers = [trigger.name.startswith("pt_osc_") for trigger in triggers_of(server, copy.table)]
     if triggers != [True, True, True] or copy.table in child_tables_by_parent(server):
         differences.append("another session has changed its triggers, or added a foreign key that refers to it")
-    record = f"mariadb   # compare {copy.table} with its copy, row by row"
-    target.book.transcript.record(target.node, record, int(bool(differences)), time.monotonic() - started)
     if differences:
         raise _stopped_error(copy.table, "; ".join(differences), Code.COPY_DIFFERS)
 
@@ -107,11 +104,9 @@ def _run_directly(target: Target, analysis: Analysis, entry: dict[str, Any]) -> 
     if item.change:
         _require_same_result_on_members(target, analysis, item.change.table)
     target.write_journal_entry(item.id, **entry)
-    started = time.monotonic()
     target.server.rows("BEGIN")  # Use one transaction, so that a row change and its journal entry commit together.
     with doing(target.node, f"statement {item.number}"):
         item.run(target.server, analysis.options)
-    target.book.transcript.record(target.node, f"mariadb   # statement {item.number}", 0, time.monotonic() - started)
 
 
 def run_statement(target: Target, analysis: Analysis, method: str) -> None:

@@ -142,10 +142,8 @@ def _build_locally(target: Target, node: str, member: Server, build: IndexBuild)
             return False, f"a transaction is using {build.table}: {error.seen}"
         return True, ""
 
-    started = time.monotonic()
     with doing(node, f"indexing {build.table}"):
         wait_for(f"the index of {build.table} is built", attempt, timeout_s=target.book.params.wait_timeout, where=node)
-    target.book.transcript.record(node, f"mariadb   # {build.statement}", 0, time.monotonic() - started)
 
 
 def build_indexes(target: Target, build: IndexBuild) -> None:

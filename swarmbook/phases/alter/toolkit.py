@@ -17,7 +17,6 @@ from swarmbook.components.sql.server import redact_row_values
 from swarmbook.components.sql.statements import quote
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.copy import COPY_USER, TableCopy
-from swarmbook.ssh.commands import sh
 
 #: The lines that every SSH command prints on standard error before it starts: see :mod:`swarmbook.ssh.framing`.
 _LOGIN_MARKER = re.compile(r"swarmbook-[0-9a-f]+-(in|root)\n")
@@ -84,7 +83,12 @@ def fill_copy(target: Target, copy: TableCopy, time_zone: str) -> None:
             code = channel.recv_exit_status()
         except (OSError, EOFError):
             lines.append("no progress within wait_timeout, or the connection was lost")
-    book.transcript.record(target.node, sh("@{command}", command=command), code, time.monotonic() - started)
+    book.transcript.record(
+        target.node,
+        f"pt-online-schema-change   # has copied {table}" if not code else "pt-online-schema-change",
+        code,
+        time.monotonic() - started,
+    )
     if code:
         raise WorldError(
             "pt-online-schema-change failed", seen="\n".join(lines), next="repeat the command", code=Code.SQL_FAILED

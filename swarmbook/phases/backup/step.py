@@ -31,7 +31,12 @@ from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source, first_caught_up, responding_members
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    member_name,
+    select_command,
+    service_name,
+)
 from swarmbook.model.archive import Segment, superseded_segments
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
@@ -280,10 +285,11 @@ _UNREPLICATED_TABLES_QUERY = (
 def unreplicated_tables_probe(service: str) -> Probe[tuple[str, ...]]:
     """Build a probe that lists the tables whose rows a backup of one member may lack."""
     script = sh(
-        """tables=$(docker exec "$(@!{running} -q | head -n 1)" mariadb --user=root --batch --skip-column-names -e @{sql}) || tables='could not be checked'
+        """@!{find}
+tables=$(@!{select}) || tables='could not be checked'
 echo "$tables" | as tables""",
-        running=docker_ps_command(service),
-        sql=_UNREPLICATED_TABLES_QUERY,
+        find=find_container(service),
+        select=select_command(_UNREPLICATED_TABLES_QUERY),
     )
     return Probe(script, lambda facts: tuple(line(each) for each in facts["tables"] if each))
 

@@ -17,7 +17,13 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.api import api
 from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import docker_ps_command, member_name, service_name
+from swarmbook.components.galera.members import (
+    client_command,
+    docker_ps_command,
+    find_container,
+    member_name,
+    service_name,
+)
 from swarmbook.components.preconditions import require_lab, require_swarm
 from swarmbook.model.health import MachineState
 from swarmbook.providers.lab.machines import Machines
@@ -301,8 +307,8 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
 
     def sql_as_agent(self, node: str, sql: str) -> None:
         """Execute SQL in the background with the agent's account, whose sessions the remedies never end."""
-        running = docker_ps_command(service_name(self.book.params, node))
-        self.run(node, sh("docker exec -d -u mysql $(@!{running} -q) mariadb -e @{sql}", running=running, sql=sql))
+        client = client_command("-e", sql, exec_options=["-d", "-u", "mysql"])
+        self.run(node, lines(find_container(service_name(self.book.params, node)), client))
 
     def wait_for_rows(self, node: str, sql: str) -> str:
         """Wait until a query on a member returns rows, and return them."""

@@ -15,10 +15,10 @@ from swarmbook.components.endpoint.haproxy import haproxy_cfg, published_port
 from swarmbook.components.firewall.ports import port_owner_script
 from swarmbook.components.galera.members import (
     ROLES,
-    docker_ps_command,
     endpoint_name,
     endpoint_service,
     endpoint_stack,
+    find_container,
 )
 from swarmbook.components.images.delivery import (
     image_of,
@@ -171,10 +171,10 @@ def _containers_probe(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
     """Build a probe for the health of a node's endpoint containers, and for other processes on their ports."""
     parts = [
         sh(
-            """c=$(@!{running} -q | head -n 1)
+            """@!{find}
 if [ -n "$c" ]; then docker inspect --format '{{.State.Health.Status}}' "$c" | as @{role}
 elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
-            running=docker_ps_command(endpoint_service(params, role)),
+            find=find_container(endpoint_service(params, role)),
             holder=port_owner_script(published_port(params, role), endpoint_service(params, role)),
             role=role,
             port=published_port(params, role),

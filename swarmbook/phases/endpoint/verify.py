@@ -14,7 +14,13 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
-from swarmbook.components.galera.members import ROLES, docker_ps_command, endpoint_name, endpoint_service, member_name
+from swarmbook.components.galera.members import (
+    ROLES,
+    endpoint_name,
+    endpoint_service,
+    find_container,
+    member_name,
+)
 from swarmbook.components.galera.sql import VERIFY_SCHEMA, connect
 from swarmbook.model.checks import CheckTable, equal
 from swarmbook.params import Params
@@ -52,7 +58,7 @@ def resolve_names_probe(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
     def read(facts: Facts) -> Mapping[str, tuple[str, ...]]:
         return {role: tuple(address(each) for each in facts.get(role, ()) if each) for role in ROLES}
 
-    return Probe(lines(sh("c=$(@!{running} -q | head -n 1)", running=docker_ps_command(service)), *parts), read)
+    return Probe(lines(find_container(service), *parts), read)
 
 
 def _identify_backend(cursor: Any) -> _Backend:

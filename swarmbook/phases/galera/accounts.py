@@ -19,9 +19,10 @@ from swarmbook.components.galera.declared import (
     sql_for_change,
     users_of,
 )
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import client_command, find_container, service_name
+from swarmbook.components.galera.root_session import run_as_root
 from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
-from swarmbook.components.galera.users import Login, Logins, account_statements, logins_probe, run_sql_file_command
+from swarmbook.components.galera.users import Login, Logins, account_statements, logins_probe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
@@ -31,7 +32,6 @@ from swarmbook.state.pki import KeyUsage, Purpose
 
 #: Network accounts that earlier versions created, and that are now removed.
 _RETIRED_ACCOUNTS = ("root",)
-_SQL_FILE = "/run/swarmbook-logins.sql"
 #: The changes that reduce a user's access. The user's sessions are killed afterwards, because an open session would
 #: keep its old access.
 _ACCESS_REDUCING_ACTIONS = (
@@ -134,9 +134,7 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
             declared = "".join(sql_for_change(change) for action in ACTIONS for change in todo.take(action))
         if not (to_set or to_drop or declared):
             return
-        host = book.fleet[seen.node]
-        host.put(_SQL_FILE, account_statements(to_set, to_drop) + declared, mode=0o600)
-        host.run(run_sql_file_command(seen.container, _SQL_FILE))
+        run_as_root(book.fleet[seen.node], seen.container, account_statements(to_set, to_drop) + declared)
         if users := sorted({change.user for change in changes if change.action in _ACCESS_REDUCING_ACTIONS}):
             _kill_sessions(book, users)
 
@@ -161,8 +159,9 @@ def _kill_sessions(book: Book, users: Sequence[str]) -> None:
     def kill_on_member(host: Host) -> None:
         # A member that is not Synced may reject the wsrep_sync_wait query. --force kills its sessions anyway.
         script = sh(
-            "for c in $(@!{running} -q); do echo @{sql} | docker exec -i $c mariadb --force; done",
-            running=docker_ps_command(service_name(book.params, host.name)),
+            '@!{find}; [ -z "$c" ] || echo @{sql} | @!{client}',
+            client=client_command("--force", exec_options=["-i"]),
+            find=find_container(service_name(book.params, host.name)),
             sql=sql,
         )
         host.run(script, check=False)

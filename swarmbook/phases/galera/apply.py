@@ -24,7 +24,7 @@ from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.phases.galera.plan import RESUME_TIMEOUT_S
-from swarmbook.ssh.commands import sh
+from swarmbook.ssh.commands import main_command, sh
 from swarmbook.ssh.hosts import Host
 
 
@@ -77,9 +77,9 @@ class MemberOperations:
         # Do not write the marker if the member has started since the last observation and consumed an earlier marker. A
         # new marker next to existing data would block every later start.
         write_marker = sh(
-            "cd @{folder} && { [ ! -e bootstrap.used ] || { echo used; exit 0; }; } && echo @{founding} > bootstrap",
+            "cd @{folder} && { [ ! -e bootstrap.used ] || { echo used; exit 0; }; } && @!{write}",
             folder=folder,
-            founding=self._desired.bootstrap_token,
+            write=main_command(sh("echo @{founding} > bootstrap", founding=self._desired.bootstrap_token)),
         )
         forget_positions(self._book.cluster, self._params.mariadb_cluster_name)
         used = host.run(write_marker).stdout.strip() == "used"

@@ -9,7 +9,12 @@ from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
-from swarmbook.components.galera.members import docker_ps_command, query_probe, service_name
+from swarmbook.components.galera.members import (
+    client_command,
+    find_container,
+    query_probe,
+    service_name,
+)
 from swarmbook.components.galera.tables import CONVERTED_SUFFIX, CONVERTING, ORIGINAL_SUFFIX, Table, unsafe_tables_probe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -77,11 +82,12 @@ def _highest_auto_increment(book: Book, table: Table) -> int:
 
 def _convert_command(service: str, table: Table, counter: int) -> Script:
     return sh(
-        "printf '%s' @{statements} | docker exec -i $(@!{running} -q | head -n 1) mariadb --database=mysql --delimiter=//",
+        "@!{find}; printf '%s' @{statements} | @!{client}",
+        client=client_command("--database=mysql", "--delimiter=//", exec_options=["-i"]),
         statements=_CONVERT_SQL.format(
             database=table.database.encode().hex(), table=table.table.encode().hex(), counter=counter
         ),
-        running=docker_ps_command(service),
+        find=find_container(service),
     )
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
-from swarmbook.book.shared_probes import ask_cached
+from swarmbook.book.shared_probes import ask_cached, record_reuse
 from swarmbook.book.step import Step
 from swarmbook.components.ca_rotation import advance
 from swarmbook.components.consul.api import api
@@ -75,9 +75,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             for name in book.ready(params.members())
         }
         for name in known:
-            book.transcript.record(
-                name, f"{probes[name].command}\n# Not run again: the result of the last poll was reused.", 0, 0.0
-            )
+            record_reuse(book, name, probes[name], {})
         members = {name: replace(member, spec=specs.get(name, "")) for name, member in known.items()}
         members |= book.fleet.each(
             lambda host: ask_cached(book, host, probes[host.name], fresh=True), probes.keys() - known.keys()

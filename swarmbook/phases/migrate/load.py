@@ -153,6 +153,7 @@ def load(target: Target, statements: Iterable[LoadStatement], size: int) -> None
         time_zones_restored(target),
         ThreadPoolExecutor(1) as pool,
         target.connect(target.node, target.book.params.wait_timeout) as session,
+        session.connection.in_bulk("load the definitions and rows, in batches of statements"),
         doing(target.node, "loading") as show,
     ):
         select = database_selector(target, session, user_databases(target.server))
@@ -162,4 +163,3 @@ def load(target: Target, statements: Iterable[LoadStatement], size: int) -> None
             sent += sum(len(entry.statement.data) for entry in batch)
             show(f"loaded {describe_progress(sent, size, sent / (time.monotonic() - started))}")
         await_batch()
-    target.book.transcript.record(target.node, f"mariadb < SQL   # {sent:,} bytes", 0, time.monotonic() - started)

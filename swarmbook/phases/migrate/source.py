@@ -9,14 +9,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import pymysql
-
 from swarmbook.agent.replica import highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.sql.schema import SchemaObject, user_databases
 from swarmbook.components.sql.server import Server, SqlFailed
+from swarmbook.net.sql import Connection, Content, Recording
 
 #: Rows are copied and compared as text, which must not depend on the server's settings.
 SESSION = "SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00'"
@@ -105,7 +104,8 @@ def connect(book: Book, address: Address) -> Iterator[Source]:
     """Log in to one server. Without ``migrate_ca``, TLS is used if the server offers it, but is not verified."""
     ca = ca_of(book)
     timeout_s = book.params.backup_timeout
-    connection = pymysql.connect(
+    connection = Connection(
+        Recording(book.transcript, "here", Content.USER_DATA, f"the source {address}"),
         host=address.host,
         port=address.port,
         user=address.user,

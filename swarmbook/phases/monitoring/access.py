@@ -21,7 +21,12 @@ from swarmbook.components.consul.tokens import (
     list_tokens,
     write_token,
 )
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    select_command,
+    service_name,
+)
+from swarmbook.components.galera.root_session import run_as_root
 from swarmbook.components.monitoring.services import LOGIN, consul_tokens, password_of
 from swarmbook.components.preconditions import require_consul
 from swarmbook.model.change import Action, Change, Todo
@@ -30,7 +35,6 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
-_SQL_FILE = "/run/swarmbook-watch.sql"
 #: The format of a stored password hash. An account with any other value has no usable password.
 _PASSWORD_HASH = re.compile(r"\*[0-9A-F]{40}")
 _AUTHENTICATION_LABEL = "a password over TLS, to read status and variables"
@@ -64,10 +68,10 @@ class DesiredAccess:
     tokens: Sequence[Token]
 
 
-_ACCOUNT_SCRIPT = """c=$(@!{running} -q | head -n 1)
+_ACCOUNT_SCRIPT = """@!{find}
 [ -n "$c" ] || exit 0
 echo "$c" | as container
-docker exec "$c" mariadb --batch --raw --skip-column-names -e @{query} 2>/dev/null | as login"""
+@!{select} 2>/dev/null | as login"""
 _ACCOUNT_QUERY = (
     f"SELECT JSON_COMPACT(Priv) FROM mysql.global_priv WHERE Host = '%' AND User = '{LOGIN}'; "  # noqa: S608
     "SELECT 'whole'"
@@ -76,7 +80,9 @@ _ACCOUNT_QUERY = (
 
 def account_probe(service: str) -> Probe[AccountState | None]:
     """Build a probe for the account on the member of a service. The probe returns None if the member is not serving."""
-    return Probe(sh(_ACCOUNT_SCRIPT, running=docker_ps_command(service), query=_ACCOUNT_QUERY), parse_account)
+    return Probe(
+        sh(_ACCOUNT_SCRIPT, find=find_container(service), select=select_command(_ACCOUNT_QUERY, "--raw")), parse_account
+    )
 
 
 def parse_account(facts: Facts) -> AccountState | None:
@@ -168,16 +174,8 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             # Services that still use an old token receive the new token in the next step.
             delete_replaced_tokens(book, consul, made)
             if todo.take(Action.LOGIN):
-                host = book.fleet[seen.account.node]
-                container = seen.account.container
-                host.put(_SQL_FILE, create_account_sql(wanted.password_hash), mode=0o600)
-                host.run(
-                    sh(
-                        "trap 'rm -f '@{file} EXIT; docker exec -i @{container} mariadb < @{file}",
-                        container=container,
-                        file=_SQL_FILE,
-                    )
-                )
+                statements = create_account_sql(wanted.password_hash)
+                run_as_root(book.fleet[seen.account.node], seen.account.container, statements)
 
     def verify(self, wanted: DesiredAccess, seen: AccessState) -> list[Check]:
         if not seen.account.hash:

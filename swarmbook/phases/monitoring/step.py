@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import (
     MONITORING_SERVICES,
-    docker_ps_command,
+    find_container,
     monitoring_service,
     monitoring_stack,
 )
@@ -57,11 +57,11 @@ def node_services_probe(params: Params) -> Probe[NodeServices]:
     script = sh(
         """cat @{line} 2>/dev/null | as line
 docker ps --filter @{stack} --format '{{.Label "com.docker.swarm.service.name"}}' | as running
-c=$(@!{prometheus} -q | head -n 1)
+@!{find}
 [ -z "$c" ] || docker inspect --format '{{.State.Health.Status}}' "$c" | as health""",
         line=_IDENTITY_FILE,
         stack=f"label=com.docker.stack.namespace={monitoring_stack(params)}",
-        prometheus=docker_ps_command(prometheus),
+        find=find_container(prometheus),
     )
     known = {monitoring_service(params, part): part for part in MONITORING_SERVICES}
 

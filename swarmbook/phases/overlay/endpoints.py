@@ -86,4 +86,4 @@ $run sh -c @{pings} | as came""",
         container=source.container,
         pings=ping_script(others, mtu),
     )
-    return Probe(command, lambda facts: parse_ping_replies(facts["came"], others))
+    return Probe(command, lambda facts: parse_ping_replies(facts["came"], others), shown={"came": ""})

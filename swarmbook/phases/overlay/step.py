@@ -115,7 +115,7 @@ def swarm_network_probe(name: str) -> Probe[Network | None]:
             encrypted=encrypted,
         )
 
-    return Probe(sh("docker network inspect @{name} 2>/dev/null | as network", name=name), read)
+    return Probe(sh("docker network inspect @{name} 2>/dev/null | as network", name=name), read, shown={"network": ""})
 
 
 def find_network(book: Book, manager: str) -> Network | None:

@@ -155,7 +155,7 @@ def _package_versions_probe(family: Family, packages: tuple[str, ...]) -> Probe[
         pairs = [line.split(" ") for line in facts["versions"] if line]
         return [(name(package), version) for package, version in pairs]
 
-    return Probe(sh("@!{ask} | as versions", ask=family.versions_command(packages)), read)
+    return Probe(sh("@!{ask} | as versions", ask=family.versions_command(packages)), read, shown={"versions": ""})
 
 
 class InstallSoftware(Step[Mapping[str, System], DesiredSoftware]):

@@ -199,4 +199,8 @@ def node_facts_probe(others: Sequence[str], clock: Callable[[], float] = time.ti
         ROUTES,
         RESOLV_CONF,
     )
-    return Probe(script, lambda output: read_facts(output, sent_at, clock()))
+    return Probe(
+        script,
+        lambda output: read_facts(output, sent_at, clock()),
+        shown=dict.fromkeys(("init", "architecture", "free"), ""),
+    )

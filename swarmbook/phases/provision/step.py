@@ -355,6 +355,7 @@ def _verify_logins(book: Book, nodes: Sequence[Node]) -> None:
 _USER_AND_KERNEL: Probe[tuple[str, str]] = Probe(
     sh("id -un | as user; uname -sr | as kernel"),
     lambda facts: (word("".join(facts["user"])), line("".join(facts["kernel"]))[:80]),
+    shown={"user": "", "kernel": ""},
 )
 
 

@@ -12,7 +12,10 @@ from swarmbook.agent.history import NO_POSITION, UUID, read_forks, read_position
 from swarmbook.agent.startup import HOLD_REASON
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    service_name,
+)
 from swarmbook.components.galera.positions import load_positions
 from swarmbook.params import Params
 from swarmbook.phases.recovery.decide import MemberState, Position
@@ -30,7 +33,7 @@ sed -n 's/^\\(uuid\\|seqno\\): */\\1 /p' "$d/data/grastate.dat" 2>/dev/null | as
 grep -c '^member:' "$d/data/gvwstate.dat" 2>/dev/null | as view
 cat "$d/reached" 2>/dev/null | as before
 tail -n 200 "$d/forks" 2>/dev/null | as forks
-c=$(@!{running} -q | head -n 1)
+@!{find}
 [ -n "$c" ] || exit 0
 echo "$c" | as running
 docker exec "$c" cat /run/galera/position 2>/dev/null | as position
@@ -41,7 +44,7 @@ docker exec "$c" cat /run/galera/startup.json 2>/dev/null | as report
 
 def member_state_probe(params: Params, node: str) -> Probe[MemberState]:
     """Build a probe for the state of the member on a node."""
-    script = sh(_STATE_SCRIPT, folder=data_folder(params), running=docker_ps_command(service_name(params, node)))
+    script = sh(_STATE_SCRIPT, folder=data_folder(params), find=find_container(service_name(params, node)))
     return Probe(script, parse_member_state)
 
 

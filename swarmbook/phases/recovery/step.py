@@ -13,7 +13,11 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    client_command,
+    find_container,
+    service_name,
+)
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.transfers import TransferProgress
 from swarmbook.components.preconditions import require_swarm
@@ -193,9 +197,10 @@ def _promote_running_server(book: Book, name: str, position: str) -> None:
     # MariaDB 11.4 and newer have a variable for each provider option, and reject setting wsrep_provider_options.
     book.fleet[name].run(
         sh(
-            "c=$(@!{running} -q | head -n 1); docker exec $c mariadb -u root -e 'SET GLOBAL wsrep_provider_pc_bootstrap = ON' "
-            "|| docker exec $c mariadb -u root -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=true'\"",
-            running=docker_ps_command(service_name(book.params, name)),
+            "@!{find}; @!{new} || @!{old}",
+            new=client_command("-e", "SET GLOBAL wsrep_provider_pc_bootstrap = ON"),
+            old=client_command("-e", "SET GLOBAL wsrep_provider_options = 'pc.bootstrap=true'"),
+            find=find_container(service_name(book.params, name)),
         )
     )
     _wait_until_serving(book, [name])

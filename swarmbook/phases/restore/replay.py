@@ -24,6 +24,7 @@ from swarmbook.components.backup.last_transaction import last_transaction_comman
 from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
+from swarmbook.components.galera.members import client_command
 from swarmbook.model.archive import last_seqno_of
 from swarmbook.model.gtids import gtids_ahead_of, highest_seqno
 from swarmbook.model.pitr import Obstacle, ReplayRange, RestorePlan, format_time
@@ -282,13 +283,8 @@ def _apply(
         if not result.ok:
             raise _replay_error(host.name, result.stderr or result.stdout)
     expected = f"{plan.source}-{logs[-1].through}"
-    result = host.run(
-        sh(
-            "docker exec @{name} mariadb @{login} --batch --skip-column-names -e 'SELECT @@gtid_binlog_pos'",
-            name=name,
-            login=LOGIN,
-        )
-    )
+    query = ["--batch", "--skip-column-names", "-e", "SELECT @@gtid_binlog_pos"]
+    result = host.run(client_command(*LOGIN, *query, container=name))
     if expected not in result.stdout.strip().split(","):
         raise _replay_error(host.name, f"the replay reached {result.stdout.strip() or 'no GTID'} instead of {expected}")
     stop = sh(

@@ -160,6 +160,7 @@ def observe_cluster(book: Book, domain: int) -> tuple[ClusterState, str]:
 def source_book(book: Book, source: Source) -> Iterator[Book]:
     """Open the source cluster's book for the duration of the context."""
     source_side = Book(book.phase, source.params, cluster=source.cluster)
+    source_side.transcript = book.transcript
     try:
         yield source_side
     finally:

@@ -8,7 +8,11 @@ from dataclasses import dataclass
 
 from swarmbook.agent.replica import UUID, highest_gtids
 from swarmbook.components.galera.data import RESTORED_GTIDS_FILE, RESTORED_UUID_FILE, data_folder
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import (
+    find_container,
+    select_command,
+    service_name,
+)
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line
@@ -74,10 +78,10 @@ _SOURCE_ROW_QUERY = (
     "SELECT 'row', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1; "
     "SELECT 'history', history FROM swarmbook.following WHERE id = 1"
 )
-_REPLICATION_SCRIPT = """c=$(@!{running} -q | head -n 1)
+_REPLICATION_SCRIPT = """@!{find}
 [ -n "$c" ] || exit 0
-docker exec "$c" mariadb --batch --skip-column-names -e @{query} 2>/dev/null | as said
-docker exec "$c" mariadb --batch --skip-column-names -e @{row} 2>/dev/null | as row
+@!{status} 2>/dev/null | as said
+@!{row} 2>/dev/null | as row
 head -c 1000 @{origin} 2>/dev/null | as origin
 head -c 100 @{uuid} 2>/dev/null | as uuid"""
 
@@ -89,9 +93,9 @@ def standby_member_probe(params: Params, node: str) -> Probe[MemberReplication |
     """
     script: Script = sh(
         _REPLICATION_SCRIPT,
-        running=docker_ps_command(service_name(params, node)),
-        query=_GTID_QUERY,
-        row=_SOURCE_ROW_QUERY,
+        find=find_container(service_name(params, node)),
+        status=select_command(_GTID_QUERY),
+        row=select_command(_SOURCE_ROW_QUERY),
         origin=f"{data_folder(params)}/{RESTORED_GTIDS_FILE}",
         uuid=f"{data_folder(params)}/{RESTORED_UUID_FILE}",
     )

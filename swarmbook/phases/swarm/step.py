@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -307,17 +306,8 @@ def _join(book: Book, name: str, address: str, remote: str, token: str) -> None:
     """
     register(token)
     listen = f"{address}:{_MANAGER_PORT}"
-    started = time.monotonic()
     with doing(name, "docker swarm join"):
         book.engine(name).join_swarm(remote, token, listen=listen, advertise=address)
-    command = sh(
-        "docker swarm join --token @{token} --advertise-addr @{own} --data-path-addr @{own} --listen-addr @{listen} @{remote}",
-        token=token,
-        own=address,
-        listen=listen,
-        remote=remote,
-    )
-    book.transcript.record(name, command, 0, time.monotonic() - started)
 
 
 def _wait_until_ready(book: Book) -> Swarm:

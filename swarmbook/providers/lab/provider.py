@@ -72,7 +72,7 @@ class LabProvider(Provider):
                 seen=", ".join(info.labels),
                 next="unset DOCKER_HOST DOCKER_TLS_VERIFY DOCKER_CERT_PATH",
             )
-        return Machines(engine, self._book.cluster.name, self._book.cluster.folder)
+        return Machines(engine.recording_to(self._book.transcript), self._book.cluster.name, self._book.cluster.folder)
 
     @property
     def _engine_file(self) -> Path:

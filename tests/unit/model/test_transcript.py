@@ -1,20 +1,18 @@
-"""The transcript is masked, and renders as collapsed HTML and as a valid shell script."""
+"""The transcript is masked, counts polls, and keeps the order of the requests."""
 
 from __future__ import annotations
 
 import json
-import shutil
-import subprocess
 import threading
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from swarmbook.base.secrets import MASK, register
-from swarmbook.model.transcript import Command, Transcript
-from swarmbook.render.commands import as_html, as_script
+from swarmbook.model.command import UNKNOWN_EXIT, Excerpt
+from swarmbook.model.transcript import Command, Request, Transcript
+from swarmbook.render.commands import as_html
+from swarmbook.render.transcript import transcript_lines
 
 COMMANDS = [
     Command("sw2", "true", 0, 0.5),
@@ -23,33 +21,55 @@ COMMANDS = [
 ]
 
 
-def test_the_script_groups_commands_by_host() -> None:
-    assert as_script(COMMANDS) == (
-        "# --- sw1 ---\n# 1.25 s, exit 0\ncat <<END\na\nEND\n# 0.10 s, exit 2\nls /none\n#   ls: no such file\n#   `$(' \"\n"
-        "# --- sw2 ---\n# 0.50 s, exit 0\ntrue"
-    )  # fmt: skip
-
-
-def test_the_script_runs_in_a_shell() -> None:
-    done = subprocess.run(["sh", "-c", as_script(COMMANDS[:2])], capture_output=True, text=True, check=True)
-    assert (done.stdout, done.stderr) == ("a\n", "")
-
-
-@settings(max_examples=25)
-@given(st.text(alphabet=st.characters(codec="utf-8", exclude_characters="\0"), max_size=40))
-def test_command_output_stays_inside_comments_in_the_generated_script(output: str) -> None:
-    transcript = Transcript()
-    transcript.record("sw1", "false", 1, 0.1, output)
-    text = as_script(transcript.since(0))
-    assert [line for line in text.split("\n") if not line.startswith("#")] == ["false"]
-    subprocess.run([shutil.which("sh") or "sh", "-n"], input=text.encode(), check=True)
-
-
-def test_the_html_is_collapsed_and_escaped() -> None:
+def test_the_list_of_commands_is_in_order_and_escaped() -> None:
     page = as_html(COMMANDS)
-    assert page.startswith("<details><summary>3 commands on 2 hosts, 1.9 s in total</summary><pre>")
-    assert "&lt;&lt;END" in page
+    assert page.index("true") < page.index("&lt;&lt;END") < page.index("ls /none")
     assert as_html([]) == ""
+
+
+def poll(text="docker info", **fields):
+    return Request("sw1", text, read_only=True, quiet=True, **fields)
+
+
+def test_a_steps_polls_are_one_entry_before_the_next_change() -> None:
+    transcript = Transcript()
+    with transcript.step():
+        for text in ("a", "b", "a", "a"):
+            transcript.add(poll(text), 0.5)
+        transcript.record("sw1", "change", 0, 0.1)
+        transcript.add(poll("a"), 0.5)
+    entries = [(command.text, command.count, command.seconds) for command in transcript.since(0)]
+    assert entries == [("a", 3, 1.5), ("b", 1, 0.5), ("change", 1, 0.1), ("a", 1, 0.5)]
+
+
+def test_a_poll_outside_a_step_is_not_recorded() -> None:
+    transcript = Transcript()
+    transcript.add(poll(), 0.1)
+    assert transcript.since(0) == ()
+
+
+def test_an_interrupted_request_has_an_unknown_outcome() -> None:
+    transcript = Transcript()
+    with pytest.raises(KeyboardInterrupt), transcript.sending(Request("sw1", "change")):
+        raise KeyboardInterrupt
+    assert [command.exit for command in transcript.since(0)] == [UNKNOWN_EXIT]
+
+
+def test_the_transcript_merges_hosts_and_similar_commands_and_keeps_the_last_query() -> None:
+    transcript = Transcript()
+    with transcript.step():
+        transcript.add(poll(excerpts=[Excerpt("docker info", "inactive")]), 0.1)
+        for host in ("sw1", "sw2"):
+            transcript.record(host, "systemctl restart docker", 0, 0.1)
+        for name in "abcd":
+            transcript.record("sw1", f"docker secret create {name} -", 0, 0.1)
+        transcript.add(Request("sw1", "an upload"), 0.1)
+        transcript.add(poll(excerpts=[Excerpt("docker info", "active")]), 0.1)
+    assert [(line.text, line.outputs, line.similar) for line in transcript_lines(transcript.since(0))] == [
+        ("systemctl restart docker", {"sw1": "", "sw2": ""}, 0),
+        ("docker secret create a -", {"sw1": ""}, 3),
+        ("docker info", {"sw1": "active"}, 0),
+    ]
 
 
 def test_commands_are_masked_and_only_failures_keep_their_output() -> None:
@@ -58,7 +78,7 @@ def test_commands_are_masked_and_only_failures_keep_their_output() -> None:
     transcript.record("sw1", "login s3cr3t-value", 0, 0.12345, "all\nfine")
     transcript.record("sw1", "login", 1, 0.1, "\n".join([*"abcdef", "bad s3cr3t-value"]))
     fine, failed = transcript.since(0)
-    assert fine == Command("sw1", f"login {MASK}", 0, 0.123, "")
+    assert fine == Command("sw1", f"login {MASK}", 0, 0.123, excerpts=(Excerpt(f"login {MASK}"),))
     assert failed.tail == f"c\nd\ne\nf\nbad {MASK}"
     assert len(transcript.since(1)) == 1
 

@@ -1,0 +1,98 @@
+"""Remove credentials and data from SQL before it is recorded.
+
+Where the end of a string is not certain, the text is cut at the string's start. That end depends on the session's SQL
+mode and character set, which are not known here.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from swarmbook.base.redaction import MASK
+
+#: A longer statement is cut, because it can only be data.
+_MAX_LENGTH = 3000
+_CUT = "..."
+_NAME = r"`(?:[^`]|``)*`"
+_STRING = r"""(?:'(?:[^'\\]|''|\\[^'])*'(?!')|"(?:[^"\\]|""|\\[^"])*"(?!"))"""
+_TYPE = r"\b(?:\w*CHAR|\w*BINARY|\w*INT|DECIMAL|NUMERIC|FLOAT|DOUBLE|BIT|DATETIME|TIME|TIMESTAMP|VECTOR)\([\d, ]{1,9}\)"
+_TOKEN = re.compile(
+    rf"(?P<account>(?:{_NAME}|'[\w.$-]*')@(?:{_NAME}|'[\w.:/%-]*'))"
+    rf"|(?P<kept>{_NAME}|{_TYPE}|/\*M?!\d*)"
+    rf"|(?P<string>{_STRING}|\b0[xb]\w+)"
+    r"|(?P<comment>(?:--(?=\s)|\#)[^\n]*|/\*.*?\*/)"
+    r"""|(?P<unclear>['"`]|/\*)"""
+    r"|(?P<number>(?<![\w$])\d+(?:\.\d*)?(?:e[-+]?\d+)?(?![\w$]))",
+    re.I | re.S,
+)
+_CREDENTIAL_WORDS = re.compile(r"IDENTIFIED|PASSW|authentication_string|global_priv|CRYPT|SECRET|TOKEN|://", re.I)
+_ROW_VALUES = re.compile(r"^(\s*(?:INSERT|REPLACE)\b.*?\bVALUES?\s*)\(.*", re.I | re.S)
+#: A password or a hash in an account statement, in any quoting of the shell.
+_ACCOUNT_PASSWORD = re.compile(
+    r"""(\bIDENTIFIED\s+(?:BY(?:\s+PASSWORD)?|(?:VIA|WITH)\s+\w+\s+(?:USING|AS|BY))\s*|\bPASSWORD\s*\(\s*)"""
+    r"""(?:\\?['"])+(?![\s;)])[^'"\n]+(?:\\?['"])+""",
+    re.I,
+)
+
+
+def _rewritten(statement: str, replace: Callable[[re.Match[str]], str]) -> str:
+    text = statement[:_MAX_LENGTH]
+    parts = []
+    done = 0
+    for token in _TOKEN.finditer(text):
+        parts.append(text[done : token.start()])
+        if token["unclear"]:
+            return "".join([*parts, _CUT])
+        parts.append(replace(token))
+        done = token.end()
+    return "".join([*parts, text[done:], _CUT if len(statement) > _MAX_LENGTH else ""])
+
+
+def without_literals(statement: str) -> str:
+    """Replace a statement's strings and numbers with question marks, and remove its comments.
+
+    Example:
+        >>> without_literals("UPDATE t1 SET name = 'Ann', pay = 1.5 WHERE id = 7 -- for Ann")
+        'UPDATE t1 SET name = ?, pay = ? WHERE id = ?'
+        >>> without_literals("INSERT INTO t1 (id) VALUES (1), (2)")
+        'INSERT INTO t1 (id) VALUES (...)'
+    """
+
+    def replace(token: re.Match[str]) -> str:
+        if token["comment"]:
+            return " "
+        return token["account"] or token["kept"] or "?"
+
+    return _ROW_VALUES.sub(r"\1(...)", _rewritten(statement, replace)).strip()
+
+
+def without_names(statement: str) -> str:
+    """Replace the quoted names in a statement without literals, so that the same query on many tables is one text."""
+    return re.sub(_NAME, "?", statement)
+
+
+def mentions_credentials(statement: str) -> bool:
+    """Tell whether any string of a statement may be a password, a hash or a key."""
+    return bool(_CREDENTIAL_WORDS.search(statement))
+
+
+def without_credentials(statement: str) -> str:
+    """Mask every string except the names of accounts, if the statement mentions credentials.
+
+    Example:
+        >>> without_credentials("CREATE USER 'ann'@'%' IDENTIFIED BY 'tulip'")
+        "CREATE USER 'ann'@'%' IDENTIFIED BY '********'"
+    """
+
+    def replace(token: re.Match[str]) -> str:
+        if token["comment"]:
+            return " "
+        return f"'{MASK}'" if token["string"] else token[0]
+
+    return _rewritten(statement, replace) if mentions_credentials(statement) else statement
+
+
+def mask_account_passwords(text: str) -> str:
+    """Mask the passwords of account statements inside other text, such as a shell command."""
+    return _ACCOUNT_PASSWORD.sub(rf"\1'{MASK}'", text)

@@ -1,0 +1,150 @@
+"""Open SQL connections that record their statements. No other module opens one."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Any
+
+import pymysql
+
+from swarmbook.base.sql_text import mentions_credentials, without_credentials, without_literals, without_names
+from swarmbook.model.command import UNKNOWN_EXIT, Excerpt, Via
+from swarmbook.model.transcript import Request, Transcript
+
+_SESSION_STATEMENT = re.compile(
+    r"\s*(USE|BEGIN\s*$|START|COMMIT|ROLLBACK|SET\s+(?!PASSWORD|STATEMENT|DEFAULT)(?!.*\bGLOBAL\b))", re.I | re.S
+)
+_QUERY = re.compile(r"[\s(]*(SELECT|SHOW|DESCRIBE|EXPLAIN|CHECKSUM)\b", re.I)
+#: A statement is recorded from its beginning, so a large one need not be decoded.
+_MAX_DECODED_BYTES = 16_000
+_MAX_SHOWN_ROWS = 10
+_CLIENT_ERRORS = range(2000, 3000)
+
+
+class Content(Enum):
+    """What a connection's statements may contain, and therefore what the record keeps."""
+
+    #: swarmbook's own statements and test data. The record keeps the statements and their results.
+    OWN = auto()
+    #: Statements that a user has written into a notebook. The record keeps the statements and their errors.
+    WRITTEN = auto()
+    #: Statements on a user's data. The record keeps neither their literals nor the messages of their errors.
+    USER_DATA = auto()
+
+
+@dataclass(frozen=True)
+class Recording:
+    """How a connection's statements are recorded.
+
+    Args:
+        host: The node on which the server runs, or ``here`` for a server outside the cluster.
+        server: Names the server if it is not the node's member.
+    """
+
+    transcript: Transcript
+    host: str
+    content: Content
+    server: str = ""
+
+    def request(self, statement: str) -> Request:
+        """Describe a statement for the transcript."""
+        is_data = self.content is Content.USER_DATA
+        text = without_literals(statement) if is_data else without_credentials(statement)
+        is_session_statement = bool(_SESSION_STATEMENT.match(text))
+        read_only = is_session_statement or bool(_QUERY.match(text))
+        if self.server:
+            text += f"   -- on {self.server}"
+        if self.content is Content.WRITTEN:
+            # A user's SELECT can call a function that writes.
+            return Request(self.host, text, Via.SQL, excerpts=[Excerpt(text)])
+        request = Request(self.host, text, Via.SQL, read_only=read_only, quiet=True)
+        if is_data:
+            request.group = without_names(text)
+        if not is_session_statement and not (is_data and read_only):
+            request.excerpts = [Excerpt(text)]
+        return request
+
+
+class Connection(pymysql.connections.Connection):
+    """A PyMySQL connection that records every statement. Without ``recording``, the caller records a summary."""
+
+    def __init__(self, recording: Recording | None, **options: Any) -> None:
+        self.recording = recording
+        self._bulk: Request | None = None
+        super().__init__(**options)
+
+    def query(self, sql: str | bytes, unbuffered: bool = False) -> int:
+        with self._recorded(sql):
+            return super().query(sql, unbuffered)
+
+    def next_result(self, unbuffered: bool = False) -> int:
+        try:
+            return super().next_result(unbuffered)
+        except pymysql.Error as error:
+            # A procedure can fail after its first result, which has already been recorded.
+            if self.recording is not None:
+                request = Request(self.recording.host, "-- the rest of the last statement", Via.SQL, exit=UNKNOWN_EXIT)
+                _note_failure(request, error, keeps_text=False)
+                self.recording.transcript.add(request, 0.0)
+            raise
+
+    def commit(self) -> None:
+        with self._recorded("COMMIT"):
+            super().commit()
+
+    @contextlib.contextmanager
+    def in_bulk(self, description: str) -> Iterator[None]:
+        """Record the statements of the ``with`` block as one entry with their number."""
+        assert self.recording is not None
+        text = f"-- {description}"
+        request = Request(self.recording.host, text, Via.SQL, count=0, excerpts=[Excerpt(text)])
+        self._bulk = request
+        try:
+            with self.recording.transcript.sending(request):
+                yield
+        finally:
+            self._bulk = None
+
+    @contextlib.contextmanager
+    def _recorded(self, sql: str | bytes) -> Iterator[None]:
+        if self._bulk is not None:
+            self._bulk.count += 1
+        if self.recording is None or self._bulk is not None:
+            yield
+            return
+        statement = sql if isinstance(sql, str) else bytes(sql[:_MAX_DECODED_BYTES]).decode(errors="replace")
+        statement = statement.encode(errors="replace").decode()
+        content = self.recording.content
+        keeps_text = content is not Content.USER_DATA and not mentions_credentials(statement)
+        with self.recording.transcript.sending(self.recording.request(statement)) as request:
+            try:
+                yield
+            except pymysql.Error as error:
+                _note_failure(request, error, keeps_text=keeps_text)
+                raise
+            if keeps_text and content is Content.OWN:
+                request.excerpts = [Excerpt(excerpt.text, self._last_rows()) for excerpt in request.excerpts]
+
+    def _last_rows(self) -> str:
+        rows = getattr(self._result, "rows", None) or ()  # type: ignore[attr-defined]
+        return "\n".join("  ".join(map(str, row)) for row in rows[: _MAX_SHOWN_ROWS + 1])
+
+
+def _note_failure(request: Request, error: pymysql.Error, *, keeps_text: bool) -> None:
+    number = error.args[0] if error.args and isinstance(error.args[0], int) else 0
+    # The client's own errors reveal nothing about what the server did.
+    if number and number not in _CLIENT_ERRORS:
+        request.exit = 1
+    request.error = f"ERROR {number}: {error.args[-1]}" if keeps_text and error.args else f"ERROR {number}"
+
+
+def connect_through_stream(stream: Any, recording: Recording, timeout_s: float, **options: Any) -> Connection:
+    """Log in through a stream that reaches the server's Unix socket; by default as root, in autocommit mode."""
+    defaults = {"user": "root", "autocommit": True, "read_timeout": timeout_s, "write_timeout": timeout_s}
+    connection = Connection(recording, ssl_disabled=True, defer_connect=True, **defaults | options)
+    connection.connect(stream)
+    return connection

@@ -1,0 +1,45 @@
+"""Choose the parts of a shell command that a step's transcript shows."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from swarmbook.base.secrets import mask
+from swarmbook.base.text import truncate
+from swarmbook.model.command import Excerpt
+from swarmbook.ssh.probe import Facts
+
+_REDIRECTION = re.compile(r" (2?>\s?/dev/null|2>&1)")
+_MAX_JSON_LENGTH = 200
+#: These Docker commands print only names, IDs and progress.
+_SAFE_OUTPUT = re.compile(r"docker (stack|node|network|volume|secret|config|service) (deploy|create|update|rm) ")
+
+
+def _without_redirections(command: str) -> str:
+    return _REDIRECTION.sub("", command).strip()
+
+
+def command_excerpts(script: str, output: str) -> list[Excerpt]:
+    """Return a script's main commands. The output is kept only if the script is one command with a safe output."""
+    commands = getattr(script, "main_commands", ())
+    has_safe_output = commands == (script,) and _SAFE_OUTPUT.match(script)
+    return [Excerpt(_without_redirections(command), output if has_safe_output else "") for command in commands]
+
+
+def _pipeline_of(script: str, fact: str) -> str:
+    pipeline = re.search(rf"(?:^|; )\s*((?:(?!; ).)+) \| as {fact}\b", script, re.M)
+    return pipeline[1] if pipeline else ""
+
+
+def probe_excerpts(script: str, shown: Mapping[str, str], facts: Facts) -> list[Excerpt]:
+    """Return the command and the output of each shown fact. A fact that is missing was not read."""
+    excerpts = []
+    for fact, part in shown.items():
+        command = part or _pipeline_of(script, fact)
+        if command and command in script and fact in facts:
+            output = "\n".join(facts[fact])
+            if output.startswith(("[", "{")):
+                output = truncate(mask(" ".join(output.split())), _MAX_JSON_LENGTH)
+            excerpts.append(Excerpt(_without_redirections(command), output))
+    return excerpts

@@ -1,0 +1,66 @@
+"""No literal and no credential survives in a recorded statement, in any SQL mode."""
+
+import shlex
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from pymysql.converters import escape_string
+
+from swarmbook.base.sql_text import mask_account_passwords, without_credentials, without_literals
+
+CANARY = "zebra"
+PARTS = st.sampled_from([CANARY, CANARY, "'", '"', "\\", "`", "@", "--", " ", "#", "/*", "*/", "\n", "%"])
+VALUES = st.lists(PARTS, max_size=8).map("".join)
+QUOTINGS = st.sampled_from(
+    [
+        lambda value: f"'{escape_string(value)}'",
+        lambda value: f'"{escape_string(value)}"',
+        lambda value: "'" + value.replace("'", "''") + "'",  # with NO_BACKSLASH_ESCAPES
+    ]
+)
+
+
+@given(VALUES, VALUES, QUOTINGS)
+def test_no_string_survives(first, second, quoted):
+    assert CANARY not in without_literals(f"UPDATE t SET a = {quoted(first)} WHERE b = {quoted(second)}")
+    assert CANARY not in without_credentials(
+        f"ALTER USER a IDENTIFIED BY {quoted(first)}, b IDENTIFIED BY {quoted(second)}"
+    )
+
+
+@pytest.mark.parametrize(
+    ("statement", "recorded"),
+    [
+        ("ALTER TABLE `t 1` ADD c2 DECIMAL(9, 2) DEFAULT -1.5e3", "ALTER TABLE `t 1` ADD c2 DECIMAL(9, 2) DEFAULT -?"),
+        ("DELETE FROM t WHERE a IN (0x7A, X'7A', .5, 7) /* Ann */", "DELETE FROM t WHERE a IN (?, X?, .?, ?)"),
+        ("/*!50003 SET @a = 'Ann' */", "/*!50003 SET @a = ? */"),
+        ("GRANT ALL ON app.* TO 'app'@'%'", "GRANT ALL ON app.* TO 'app'@'%'"),
+        ("UPDATE t SET a = '" + "Ann" * 2000 + "'", "UPDATE t SET a = ..."),
+    ],
+    ids=range(5),
+)
+def test_names_and_types_are_kept(statement, recorded):
+    assert without_literals(statement) == recorded
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE USER a IDENTIFIED VIA ed25519 USING PASSWORD('zebra') OR mysql_native_password USING '*zebra'",
+        "SET PASSWORD FOR 'a'@'%' = 'zebra'",
+        "CHANGE MASTER TO MASTER_PASSWORD='zebra'",
+        "EXECUTE IMMEDIATE 'GRANT USAGE ON *.* TO a IDENTIFIED BY ''zebra'''",
+        "SELECT AES_DECRYPT(a, 'zebra') FROM t",
+        "CREATE TABLE t (a INT) CONNECTION='mysql://a:zebra@host/db/t'",
+    ],
+)
+def test_credentials_are_masked(statement):
+    assert CANARY not in without_credentials(statement)
+
+
+@pytest.mark.parametrize("quoted", [shlex.quote, '"{}"'.format])
+def test_a_password_in_a_shell_command_is_masked(quoted):
+    masked = mask_account_passwords("mariadb -e " + quoted("CREATE USER ann IDENTIFIED BY 'a zebra' REQUIRE SSL"))
+    assert CANARY not in masked
+    assert "REQUIRE SSL" in masked
