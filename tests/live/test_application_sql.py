@@ -52,7 +52,7 @@ def session(lab):
                 pass
         except pymysql.MySQLError as error:
             return error.args[0]
-        return cursor.fetchall()
+        return tuple(cursor.fetchall())
 
     with contextlib.closing(connect(lab, NODES[0], WRITER, client_flag=CLIENT.MULTI_STATEMENTS)) as connection:
         connection.autocommit(True)
