@@ -177,7 +177,7 @@ class DefinitionReader:
             return FileContents(_single_digest(name, error))
         if kind != "table":
             # The seventh column of a trigger is the time of its creation. Its quotes depend on the client's session.
-            return FileContents(_single_digest(name, [value.replace("`", "") for value in rows[0][:6]]))
+            return FileContents(_single_digest(name, [re.sub('[`"]', "", value) for value in rows[0][:6]]))
         stamp = self._files.stamp_of(path)
         definition = rows[0][1]
         return FileContents(

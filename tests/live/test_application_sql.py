@@ -338,7 +338,7 @@ def count_alarms(lab):
     return sum(log.count("agent: definitions that differ") for log in logs)
 
 
-def test_a_lagging_member_and_an_online_index_are_no_alarm(lab):
+def test_a_lagging_member_a_sessions_quotes_and_an_online_index_are_no_alarm(lab):
     before = count_alarms(lab)
     node = readers(lab)[0]
     assert not app(lab, "CREATE TABLE indexed (id INT PRIMARY KEY, n INT) SELECT seq id, seq n FROM seq_1_to_50000")
@@ -350,6 +350,8 @@ def test_a_lagging_member_and_an_online_index_are_no_alarm(lab):
         assert not root(lab, node, "SHOW COLUMNS FROM indexed LIKE 'late'")
         lock.exception()
     writer(lab)
+    trigger = "CREATE TRIGGER unquoted AFTER DELETE ON indexed FOR EACH ROW DO 1"
+    assert not app(lab, "SET sql_mode = ANSI_QUOTES, sql_quote_show_create = OFF", trigger)
     lab.book("alter", "CREATE INDEX online ON indexed (n)", "--max-pause", "0").expect(0)
     until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
     assert count_alarms(lab) == before
