@@ -239,6 +239,28 @@ def test_a_schema_change_leaves_no_damaged_trigger_in_the_sessions_that_it_abort
     assert [container(lab, node) for node in NODES] == before
 
 
+def test_a_trigger_is_dropped_everywhere_or_nowhere_while_its_table_is_renamed(lab):
+    assert not app(
+        lab,
+        "CREATE TABLE moving (id INT PRIMARY KEY)",
+        "CREATE TRIGGER `moving-é` AFTER DELETE ON moving FOR EACH ROW DO 1",
+    )
+    drop = "DROP TRIGGER IF EXISTS app.`moving-é`"
+    waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO RLIKE '^(RENAME|DROP TRIGGER)'"
+    node = writer(lab)
+    with marker(lab, NODES, paths.NO_REMEDIES_MARKER), session(lab) as holder, ThreadPoolExecutor() as pool:
+        holder("LOCK TABLES moving READ")
+        renamed = pool.submit(app, lab, "RENAME TABLE moving TO moved")
+        until(lambda: root(lab, node, waiting) == "1")
+        dropped = pool.submit(app, lab, drop)
+        until(lambda: root(lab, node, waiting) == "2")
+        holder("UNLOCK TABLES")
+    assert (renamed.result(), dropped.result()) == ([], [REFUSED])
+    assert everywhere(lab, "SHOW TRIGGERS LIKE 'moved'").startswith("moving-é")
+    assert not app(lab, drop)
+    assert everywhere(lab, "SHOW TRIGGERS LIKE 'moved'") == ""
+
+
 def test_a_statement_after_a_condition_is_the_same_on_every_member(lab):
     create = "CREATE TABLE fixed (id INT PRIMARY KEY) ROW_FORMAT=FIXED"
     assert app(lab, f"BEGIN NOT ATOMIC IF 1 THEN {create}; END IF; END") == [1005]

@@ -2,6 +2,32 @@
 #pragma once
 #include "ddl_change.h"
 
+unsigned int build_table_filename(char *path, size_t size, const char *database, const char *name, const char *suffix, unsigned int flags)
+  __asm__("_Z20build_table_filenamePcmPKcS1_S1_j");
+
+/*
+  DROP TRIGGER looks up its table before it is replicated. Another session may have renamed or dropped that table since.
+  A name that the server would convert or escape is not checked.
+*/
+static int has_lost_its_table(const change *c)
+{
+  table_name table = table_of_key(c, 1);
+  token name = after(&c->q, c->replicated.object);
+  char trigger[MAX_NAME_BYTES + 1], path[1024], expected[256], actual[256] = "";
+  FILE *file;
+  if (is(name, "IF")) name = after(&c->q, after(&c->q, name));
+  if (is(after(&c->q, name), ".")) name = after(&c->q, after(&c->q, name));
+  name = unquoted(name);
+  snprintf(trigger, sizeof trigger, "%.*s", (int) length_of(name), name.start);
+  if (!*trigger || !*table.name || strpbrk(trigger, "`\"") || strpbrk(table.name, "'\\\n") || !(is_ascii(name) || sends_utf8(c->thd))) return 0;
+  build_table_filename(path, sizeof path - 1, table.database, trigger, ".TRN", 0);
+  if (!(file = fopen(path, "re"))) return 1;
+  actual[fread(actual, 1, sizeof actual - 1, file)] = 0;
+  fclose(file);
+  snprintf(expected, sizeof expected, "trigger_table=%s\n", table.name);
+  return !strcasestr(actual, expected);
+}
+
 static int has_temporary_table(const change *c, size_t step)
 {
   for (size_t i = 0; i < c->key_count; i += step)
@@ -44,6 +70,8 @@ static const char *find_refusal(const change *c)
   if (is(s->verb, "RENAME") && has_temporary_table(c, 2)) return "they lack this temporary table. Use ALTER TABLE ... RENAME TO";
   if ((moves_partition || drops_misread_name || is(s->object, "TRIGGER") || is_statement(s, "DROP", "SEQUENCE")) && has_temporary_table(c, 1))
     return "they lack this temporary table. Use DROP TEMPORARY for it first";
+  if (is_statement(s, "DROP", "TRIGGER") && has_lost_its_table(c))
+    return "another session has just renamed or dropped the trigger's table. Repeat the statement";
   if (is_statement(s, "CREATE", "TABLE") && uses_another_engine(c))
     return "they ignore this session's default_storage_engine. Add ENGINE=InnoDB";
   if (reads_utf8_differently(c->thd) && names_utf8(q, s))
