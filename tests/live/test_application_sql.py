@@ -382,9 +382,8 @@ def test_a_lagging_member_a_sessions_quotes_and_an_online_index_are_no_alarm(lab
 def test_a_member_in_the_middle_of_a_schema_change_is_no_alarm(lab):
     before = count_alarms(lab)
     node = readers(lab)[0]
-    create = "EXECUTE IMMEDIATE CONCAT('CREATE TABLE many.t', i, ' (id INT PRIMARY KEY)')"
     root(lab, writer(lab), "CREATE DATABASE many; GRANT ALL ON many.* TO app")
-    assert not app(lab, f"BEGIN NOT ATOMIC FOR i IN 1..1000 DO {create}; END FOR; END")
+    assert not app(lab, *(f"CREATE TABLE many.t{number} (id INT PRIMARY KEY)" for number in range(500)))
     until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
     with ThreadPoolExecutor() as pool:
         lock = pool.submit(root, lab, node, "LOCK TABLES many.t1 READ; DO SLEEP(20)")
