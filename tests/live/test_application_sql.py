@@ -52,7 +52,7 @@ def session(lab):
                 pass
         except pymysql.MySQLError as error:
             return error.args[0]
-        return cursor.fetchall()
+        return tuple(cursor.fetchall())
 
     with contextlib.closing(connect(lab, NODES[0], WRITER, client_flag=CLIENT.MULTI_STATEMENTS)) as connection:
         connection.autocommit(True)
@@ -239,6 +239,28 @@ def test_a_schema_change_leaves_no_damaged_trigger_in_the_sessions_that_it_abort
     assert [container(lab, node) for node in NODES] == before
 
 
+def test_a_trigger_is_dropped_everywhere_or_nowhere_while_its_table_is_renamed(lab):
+    assert not app(
+        lab,
+        "CREATE TABLE moving (id INT PRIMARY KEY)",
+        "CREATE TRIGGER `moving-é` AFTER DELETE ON moving FOR EACH ROW DO 1",
+    )
+    drop = "DROP TRIGGER IF EXISTS app.`moving-é`"
+    waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE INFO RLIKE '^(RENAME|DROP TRIGGER)'"
+    node = writer(lab)
+    with marker(lab, NODES, paths.NO_REMEDIES_MARKER), session(lab) as holder, ThreadPoolExecutor() as pool:
+        holder("LOCK TABLES moving READ")
+        renamed = pool.submit(app, lab, "RENAME TABLE moving TO moved")
+        until(lambda: root(lab, node, waiting) == "1")
+        dropped = pool.submit(app, lab, drop)
+        until(lambda: root(lab, node, waiting) == "2")
+        holder("UNLOCK TABLES")
+    assert (renamed.result(), dropped.result()) == ([], [REFUSED])
+    assert everywhere(lab, "SHOW TRIGGERS LIKE 'moved'").startswith("moving-é")
+    assert not app(lab, drop)
+    assert everywhere(lab, "SHOW TRIGGERS LIKE 'moved'") == ""
+
+
 def test_a_statement_after_a_condition_is_the_same_on_every_member(lab):
     create = "CREATE TABLE fixed (id INT PRIMARY KEY) ROW_FORMAT=FIXED"
     assert app(lab, f"BEGIN NOT ATOMIC IF 1 THEN {create}; END IF; END") == [1005]
@@ -338,7 +360,7 @@ def count_alarms(lab):
     return sum(log.count("agent: definitions that differ") for log in logs)
 
 
-def test_a_lagging_member_and_an_online_index_are_no_alarm(lab):
+def test_a_lagging_member_a_sessions_quotes_and_an_online_index_are_no_alarm(lab):
     before = count_alarms(lab)
     node = readers(lab)[0]
     assert not app(lab, "CREATE TABLE indexed (id INT PRIMARY KEY, n INT) SELECT seq id, seq n FROM seq_1_to_50000")
@@ -350,6 +372,8 @@ def test_a_lagging_member_and_an_online_index_are_no_alarm(lab):
         assert not root(lab, node, "SHOW COLUMNS FROM indexed LIKE 'late'")
         lock.exception()
     writer(lab)
+    trigger = "CREATE TRIGGER unquoted AFTER DELETE ON indexed FOR EACH ROW DO 1"
+    assert not app(lab, "SET sql_mode = ANSI_QUOTES, sql_quote_show_create = OFF", trigger)
     lab.book("alter", "CREATE INDEX online ON indexed (n)", "--max-pause", "0").expect(0)
     until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
     assert count_alarms(lab) == before
@@ -358,9 +382,8 @@ def test_a_lagging_member_and_an_online_index_are_no_alarm(lab):
 def test_a_member_in_the_middle_of_a_schema_change_is_no_alarm(lab):
     before = count_alarms(lab)
     node = readers(lab)[0]
-    create = "EXECUTE IMMEDIATE CONCAT('CREATE TABLE many.t', i, ' (id INT PRIMARY KEY)')"
     root(lab, writer(lab), "CREATE DATABASE many; GRANT ALL ON many.* TO app")
-    assert not app(lab, f"BEGIN NOT ATOMIC FOR i IN 1..1000 DO {create}; END FOR; END")
+    assert not app(lab, *(f"CREATE TABLE many.t{number} (id INT PRIMARY KEY)" for number in range(500)))
     until(lambda: len({agent_status(lab, each)["schema"]["digest"] for each in NODES}) == 1)
     with ThreadPoolExecutor() as pool:
         lock = pool.submit(root, lab, node, "LOCK TABLES many.t1 READ; DO SLEEP(20)")
