@@ -106,7 +106,7 @@ def _scan(script: str) -> tuple[str, str]:
                 rest = script[position:]
                 delimiter = operator["delimiter"]
                 indent = r"\t*" if operator["strips_tabs"] else ""
-                end = re.search(rf"^{indent}{re.escape(delimiter)}$", rest, re.MULTILINE)
+                end = re.search(rf"^{indent}{re.escape(delimiter)}(?=\n|\Z)", rest, re.MULTILINE)
                 if end is None and delimiter in map(str.strip, rest.splitlines()):
                     misplaced = delimiter
                 position += end.end() if end else len(rest)

@@ -13,7 +13,9 @@ _EVENTS_FILE = "/root/docker-events"
 #: The accounts of the control host. The agents and state transfers use the account mysql.
 _CONTROL_HOST_USERS = ("root", "swarmbook")
 _LOG_ENTRY = re.compile(r"^(?:\d{6} +[\d:]+|\t)\t *(\d+) (\w[\w ]*)\t", re.M)
-_CHANGE = re.compile(r"\s*(CREATE|ALTER|DROP|RENAME|TRUNCATE|INSERT|REPLACE|UPDATE|DELETE|GRANT|REVOKE|KILL|SET GLOBAL)\b")
+_CHANGE = re.compile(
+    r"\s*(CREATE|ALTER|DROP|RENAME|TRUNCATE|INSERT|REPLACE|UPDATE|DELETE|GRANT|REVOKE|KILL|SET GLOBAL)\b"
+)
 _CONSUL_REQUEST = re.compile(r'Request finished: method=(\w+) url="?/v1/([^?" ]+)\S* from=([\d.]+)')
 
 
@@ -69,5 +71,7 @@ def docker_events(machine):
 
 def consul_requests(machine, client):
     """Return the method and path of each request that a node's Consul agents have received from an address."""
-    logs = machine.sh("for c in $(docker ps -aqf label=com.docker.stack.namespace=consul); do docker logs $c 2>&1; done")
+    logs = machine.sh(
+        "for c in $(docker ps -aqf label=com.docker.stack.namespace=consul); do docker logs $c 2>&1; done"
+    )
     return [(method, path) for method, path, source in _CONSUL_REQUEST.findall(logs) if source == client]

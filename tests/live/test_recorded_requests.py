@@ -108,7 +108,9 @@ def test_the_records_hold_the_changes_in_dockers_events(lab, entries):
         return sum(len(re.findall(pattern, text)) for text in texts)
 
     events = request_logs.docker_events(lab.machine(NODES[0]))
-    in_swarm = Counter((kind, action, details.get("name")) for kind, action, scope, details in events if scope == "swarm")
+    in_swarm = Counter(
+        (kind, action, details.get("name")) for kind, action, scope, details in events if scope == "swarm"
+    )
     objects = {key: times for key, times in in_swarm.items() if key[0] in ("secret", "config") and key[1] != "update"}
     recorded_objects = Counter(
         (kind, {"rm": "remove"}.get(verb, verb), name)

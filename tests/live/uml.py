@@ -21,7 +21,7 @@ from swarmbook.base.errors import CommandFailed
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint, Node
-from swarmbook.model.transcript import Transcript
+from swarmbook.model.transcript import Request, Transcript
 from swarmbook.params import Params
 from swarmbook.ssh.channel import MAX_OUTPUT_BYTES, CommandStreams
 from swarmbook.ssh.hosts import Host, Output
@@ -247,16 +247,17 @@ class Machine(Host):
 
     def _run(
         self,
-        command: str,
+        request: Request,
+        excerpts=None,
         *,
         check: bool = True,
         timeout_s: float = 60,
-        quiet: bool = False,
         most: int = MAX_OUTPUT_BYTES,
         flow: CommandStreams = CommandStreams(),  # noqa: B008 - frozen
         root: bool | None = None,
     ) -> Output:
         """Run a command through the shared folder. All of a host's commands and probes use this method."""
+        command = request.text
         assert flow == CommandStreams(), "file transfers are not supported"
         self.before(command)
         name = self._enqueue(command)

@@ -94,8 +94,8 @@
 - 'sw2: list-members: member list set to galera-sw1, galera-sw2, galera-sw3'
 - 'sw3: list-members: member list set to galera-sw1, galera-sw2, galera-sw3'
 - 'sw1: bootstrap: cluster bootstrapped'
-- 'sw2: join-cluster: joined by state transfer'
-- 'sw3: join-cluster: joined by state transfer'
+- 'sw2: join-cluster: joined the cluster'
+- 'sw3: join-cluster: joined the cluster'
 07 accounts:
 - 'cluster: login: account swarmbook, authenticated by a certificate of /CN=operator'
 - 'cluster: login: account app, authenticated by ed25519, over TLS'

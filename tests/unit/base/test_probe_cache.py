@@ -34,7 +34,7 @@ class Node:
 
 def book(phase: str) -> tuple[Book, list[str]]:
     commands: list[str] = []
-    transcript = SimpleNamespace(record=lambda host, text, *_: commands.append(text))
+    transcript = SimpleNamespace(add=lambda request, seconds: commands.append(request.text))
     return cast(Book, SimpleNamespace(phase=phase, transcript=transcript)), commands
 
 

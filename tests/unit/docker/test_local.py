@@ -57,6 +57,7 @@ class Engine:
 
     def __init__(self, id: str, *labels: str) -> None:
         self.info = lambda: SimpleNamespace(id=id, labels=labels)
+        self.recording_to = lambda transcript: self
 
 
 @pytest.fixture

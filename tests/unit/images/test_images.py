@@ -86,6 +86,9 @@ class FakeEngine:
         self.name = name
         self.content = dict(content or {})
 
+    def recording_to(self, transcript):
+        return self
+
     def image_layers_hash(self, tag: str) -> str:
         return self.content.get(tag, "")
 

@@ -73,12 +73,11 @@ def test_a_long_command_is_masked_before_it_is_truncated() -> None:
     )
 
 
-def test_the_structured_output_is_much_smaller_than_the_html() -> None:
-    checks = [equal(f"sw{n}", f"check {c}", "yes", "yes") for n in range(7) for c in range(10)]
-    script = "set -e\n" + "\n".join(f"echo line {n} > /etc/file-{n}" for n in range(400))
+def test_a_command_on_many_hosts_is_stored_once() -> None:
+    script = "\n".join(f"echo line {n} > /etc/file-{n}" for n in range(400))
     commands = tuple(Command(f"sw{n}", script, 0, 0.5, "", 1.0) for n in range(7))
-    shown = StepResult((), CheckTable(checks), commands, 7, 2.0)._repr_mimebundle_()
-    assert len(json.dumps(shown[STEP_MIME])) < len(shown["text/html"]) / 5
+    shown = StepResult((), CheckTable([]), commands, 7, 2.0)._repr_mimebundle_()
+    assert json.dumps(shown[STEP_MIME]).count("/etc/file-0") == shown["text/html"].count("/etc/file-0") == 1
 
 
 def test_a_read_only_step_has_reproducible_output() -> None:

@@ -34,6 +34,7 @@ from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import Host, Output
 from swarmbook.ssh.keys import generate_key
+from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
 from tests.unit.sshd import Server, free_port, host_key
@@ -100,13 +101,21 @@ def test_a_failed_command_is_reported_with_secrets_masked(fleet: Callable[..., F
     assert "swarmbook ssh sw1" in message
 
 
-def test_every_command_except_polls_is_recorded(fleet: Callable[..., Fleet]) -> None:
+def test_every_command_is_recorded(fleet: Callable[..., Fleet]) -> None:
     opened = fleet()
-    transcript = opened["sw1"]._transcript
+    transcript = opened["sw1"].transcript
     opened["sw1"].run("true")
     opened["sw1"].run("false", check=False)
-    opened["sw1"].run("true", quiet=True)
-    assert [(c.host, c.text, c.exit) for c in transcript.since(0)] == [("sw1", "true", 0), ("sw1", "false", 1)]
+    opened["sw1"].run("echo rows >&2; exit 2", check=False, quiet=True)
+    recorded = [(command.text, command.exit, command.tail) for command in transcript.since(0)]
+    assert recorded == [("true", 0, ""), ("false", 1, ""), ("echo rows >&2; exit 2", 2, "")]
+
+
+def test_a_probe_shows_only_the_facts_that_it_names_and_has_read(fleet: Callable[..., Fleet]) -> None:
+    host = fleet()["sw1"]
+    script = sh("echo a | as safe; echo b | as private; exit; echo c | as skipped")
+    host.ask(Probe(script, dict, shown={"safe": "", "skipped": ""}))
+    assert [command.excerpts for command in host.transcript.since(0)] == [(("echo a", "a"),)]
 
 
 def test_a_timeout_kills_the_remote_command(fleet: Callable[..., Fleet], tmp_path: Path) -> None:
@@ -209,7 +218,7 @@ def test_put_writes_the_content_and_mode(fleet: Callable[..., Fleet], tmp_path: 
     assert target.read_bytes() == b"\x00\xff"
     assert target.stat().st_mode & 0o777 == 0o644
     assert os.listdir(target.parent) == ["it's a file"]
-    assert "grüße" not in str(host._transcript.since(0))
+    assert "grüße" not in str(host.transcript.since(0))
 
 
 def test_a_large_file_is_sent_in_chunks(
@@ -598,7 +607,7 @@ def test_a_secret_is_masked_before_output_is_cut(node: MakeNode, monkeypatch: py
     with pytest.raises(CommandFailed) as caught:
         host.run("false")
     assert "vvvvvv" not in str(caught.value)
-    assert "vvvvvv" not in str(host._transcript.since(0))
+    assert "vvvvvv" not in str(host.transcript.since(0))
 
 
 def test_a_secret_in_a_command_is_masked_before_truncation(node: MakeNode, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -33,6 +33,9 @@ class FakeEngine:
     def __init__(self, version: str) -> None:
         self.version = version  # The version of the engine's Consul image, or empty if the engine has no images.
 
+    def recording_to(self, transcript):
+        return self
+
     def image_layers_hash(self, tag: str) -> str:
         return CONTENT if self.version else ""
 
