@@ -287,7 +287,7 @@ class Machine(Host):
         """Run one of the test's own commands, which must succeed. The ``before`` hook is skipped."""
         hook, self.before = self.before, lambda command: None
         try:
-            return self._run(command).stdout.strip()
+            return self._run(Request(self.name, command)).stdout.strip()
         finally:
             self.before = hook
 
