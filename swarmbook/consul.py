@@ -16,8 +16,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.query import Rows, all_parameters, as_frame
 from swarmbook.components.consul.api import ConsulUnreachable
 from swarmbook.components.consul.listing import ask_server, read_members, read_services
-from swarmbook.phases.consul import deploy
-from swarmbook.phases.consul import prove as check_agents
+from swarmbook.phases.consul import check_agents, deploy
 
 __all__ = ["check_agents", "deploy", "leader", "members", "services"]
 

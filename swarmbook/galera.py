@@ -21,10 +21,8 @@ from swarmbook.components.galera.agents import serving_writer
 from swarmbook.components.galera.counters import COUNTERS, counters_probe
 from swarmbook.components.galera.members import member_name, service_name
 from swarmbook.components.galera.probe import member_probe
-from swarmbook.phases.certificates import of_members as check_certificates
-from swarmbook.phases.galera import accounts, bootstrap, convert
-from swarmbook.phases.galera import replication as check_replication
-from swarmbook.phases.galera import state as check_members
+from swarmbook.phases.certificates.galera import check_certificates
+from swarmbook.phases.galera import accounts, bootstrap, check_members, check_replication, convert
 
 __all__ = [
     "accounts",

@@ -23,8 +23,7 @@ from __future__ import annotations
 from swarmbook.book.book import Book
 from swarmbook.book.query import Rows, as_frame, ask_nodes
 from swarmbook.components.host.overview import DATA_DISK, MACHINE
-from swarmbook.phases.post_provision import lay_out as prepare_disks
-from swarmbook.phases.post_provision import system as install_packages
+from swarmbook.phases.post_provision import install_packages, prepare_disks
 from swarmbook.phases.provision import cancel, doomed, key, machines, preflight, price, reach
 
 __all__ = [

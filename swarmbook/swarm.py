@@ -20,17 +20,13 @@ from swarmbook.book.book import Book
 from swarmbook.book.query import Rows, as_frame, ask_nodes
 from swarmbook.components.swarm.listing import RUNNING_SERVICES, SERVICES, NoManager, ask_manager
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE, SWARM_NODES
-from swarmbook.phases.certificates import left as check_certificates
-from swarmbook.phases.dns import from_containers as check_dns
-from swarmbook.phases.engine import configure as configure_engines
-from swarmbook.phases.firewalls import build as configure_firewall
-from swarmbook.phases.firewalls import from_outside as check_firewall
-from swarmbook.phases.overlay import anchor as anchor_overlay
-from swarmbook.phases.overlay import create as create_overlay
-from swarmbook.phases.overlay import reach as check_overlay
-from swarmbook.phases.renewal import renew as renew_certificates
-from swarmbook.phases.swarm import build
-from swarmbook.phases.swarm import nodes_table as check_nodes
+from swarmbook.phases.certificates.swarm import check_certificates
+from swarmbook.phases.dns import check_dns
+from swarmbook.phases.engine import configure_engines
+from swarmbook.phases.firewalls import check_firewall, configure_firewall
+from swarmbook.phases.overlay import anchor_overlay, check_overlay, create_overlay
+from swarmbook.phases.renewal import renew_certificates
+from swarmbook.phases.swarm import build, check_nodes
 
 __all__ = [
     "anchor_overlay",

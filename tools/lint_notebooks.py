@@ -258,7 +258,7 @@ def _check_steps(phase: str, cells: list[Cell]) -> Findings:
 
 def _called_step(source: str) -> object:
     """Return the step that a cell calls, under any of its names. For any other cell, return its source."""
-    if call := re.fullmatch(r"(\w+)\.(\w+)\(book\)", source):
+    if call := re.fullmatch(r"([\w.]+)\.(\w+)\(book\)", source):
         for package in ("swarmbook.phases", "swarmbook"):
             with contextlib.suppress(ImportError, AttributeError, ValueError):
                 return pkgutil.resolve_name(f"{package}.{call[1]}:{call[2]}")

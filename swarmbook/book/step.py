@@ -62,11 +62,11 @@ class Step(ABC, Generic[Seen, Wanted]):
 
     ::
 
-        class Create(Step[Overlay, Network]):
+        class CreateOverlay(Step[Overlay, Network]):
             name = "overlay network"
             ...
 
-        create = Create()  # in the cell: overlay.create(book)
+        create_overlay = CreateOverlay()  # in the cell: swarm.create_overlay(book)
     """
 
     #: The step's name within its phase. It identifies the step in plans, records and messages.

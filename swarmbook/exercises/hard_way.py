@@ -119,7 +119,7 @@ def prepare(book: Book) -> None:
             where=f"cluster {book.params.cluster}",
             next="to delete that cluster and its data: swarmbook destroy PARAMS",
         )
-    engine.configure(book)
+    engine.configure_engines(book)
     deliver(book)
     _PrepareExercise()(book)
 

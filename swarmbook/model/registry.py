@@ -36,7 +36,7 @@ class StepEntry:
     @property
     def module(self) -> str:
         """The name of the step's module below ``swarmbook.phases``."""
-        return self.function.partition(".")[0]
+        return self.function.rpartition(".")[0]
 
 
 @dataclass(frozen=True)

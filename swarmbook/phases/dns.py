@@ -12,7 +12,7 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.ssh.commands import main_command, sh
 
-__all__ = ["from_containers", "servers_found"]
+__all__ = ["check_dns", "from_containers", "servers_found"]
 
 _LOOKUP_SCRIPT = sh(
     "getent ahostsv4 consul.service.consul | cut -d' ' -f1 | sort -u | tr '\\n' ' '; echo; "
@@ -40,7 +40,7 @@ def servers_found(node: str, servers: Sequence[str], answer: Sequence[str]) -> C
 
 
 @look()
-def from_containers(book: Book) -> CheckTable:
+def check_dns(book: Book) -> CheckTable:
     """Resolve Consul's servers from inside a container on every node."""
     require_swarm(book)
     require_consul(book)
@@ -73,3 +73,7 @@ def _query_in_containers(book: Book) -> dict[str, list[str]]:
         script=_LOOKUP_SCRIPT,
     )
     return book.fleet.each(lambda host: host.run(main_command(command), check=False).stdout.splitlines())
+
+
+# An alias for notebooks from earlier releases.
+from_containers = check_dns

@@ -29,7 +29,7 @@ def steps_of(number: str) -> list[Step[Any, Any] | Look]:
     """List the steps that a phase's notebook calls, in order."""
     found: list[Step[Any, Any] | Look] = []
     for step in PHASES[number].steps:
-        module, _, name = step.function.partition(".")
+        module, _, name = step.function.rpartition(".")
         found.append(getattr(importlib.import_module(f"swarmbook.phases.{module}"), name))
     return found
 

@@ -30,7 +30,7 @@ class _AgentReport(NamedTuple):
 
 
 @look(traces="one key in Consul's KV store")
-def prove(book: Book) -> CheckTable:
+def check_agents(book: Book) -> CheckTable:
     """Test Consul: membership, Raft, a KV write read back on every server, TLS, and denial of anonymous requests."""
     manager = require_swarm(book)
     require_consul(book)
@@ -109,3 +109,7 @@ def _describe_member(member: Mapping[str, Any] | None) -> str:
         return "not alive no member"
     role = {"consul": "server", "node": "client"}.get(member["Tags"].get("role", ""), "?")
     return f"{'alive' if member['Status'] == 1 else 'not alive'} {role}"
+
+
+# An alias for notebooks from earlier releases.
+prove = check_agents

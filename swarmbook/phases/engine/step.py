@@ -227,7 +227,7 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
             )
 
 
-configure = ConfigureEngines()
+configure_engines = ConfigureEngines()
 
 
 def _refuse_foreign_swarm(name: str, engine: EngineState) -> None:
@@ -370,3 +370,7 @@ _ACTION_HANDLERS: Mapping[Action, Callable[[Book, Host, DesiredEngines, EngineSt
     Action.RESTART: _defer_restart,
     Action.UNLOCK: _unlock_swarm,
 }
+
+
+# An alias for notebooks from earlier releases.
+configure = configure_engines

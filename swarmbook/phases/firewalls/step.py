@@ -188,7 +188,7 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
         }
 
 
-build = ConfigureFirewalls()
+configure_firewall = ConfigureFirewalls()
 
 
 def _run_each(book: Book, scripts: Mapping[str, Script]) -> None:
@@ -247,8 +247,13 @@ def firewall_check(host: str, firewall: FirewallState) -> Check:
 
 
 @look()
-def from_outside(book: Book) -> CheckTable:
+def check_firewall(book: Book) -> CheckTable:
     """Check that the firewalls are active and that the cluster's ports are closed on public addresses."""
     firewalls = book.fleet.each(lambda host: host.ask(FIREWALL)) if book.params.walled() else {}
     rows = [firewall_check(host, firewall) for host, firewall in firewalls.items()]
     return CheckTable([*rows, *public_port_checks(book, before_wall=False)])
+
+
+# Aliases for notebooks from earlier releases.
+build = configure_firewall
+from_outside = check_firewall

@@ -64,7 +64,7 @@ def _member_count(book: Book) -> int:
 
 
 @look(hosts=_member_count)
-def state(book: Book) -> CheckTable:
+def check_members(book: Book) -> CheckTable:
     """Check every member's Galera state and TLS settings, compare the members' schemas, and report account drift.
 
     With ``verify_deep``, also compare the members' rows.
@@ -279,7 +279,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
 
 
 @look(hosts=_member_count, traces=f"the database {VERIFY_SCHEMA}, which held one test row from each writable member")
-def replication(book: Book) -> CheckTable:
+def check_replication(book: Book) -> CheckTable:
     """Write a test row, read it on all members, and delete it.
 
     The row is written on the writer if there is one, and otherwise on each member.
@@ -331,3 +331,8 @@ def replication(book: Book) -> CheckTable:
             return CheckTable(rows)
         finally:
             first.execute(f"DROP DATABASE IF EXISTS {VERIFY_SCHEMA}")
+
+
+# Aliases for notebooks from earlier releases.
+state = check_members
+replication = check_replication

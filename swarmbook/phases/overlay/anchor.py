@@ -137,4 +137,8 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
         return replace(seen or AnchorState(), labelled_nodes=(seen or AnchorState()).labelled_nodes - ahead.absent)
 
 
-anchor = DeployAnchor()
+anchor_overlay = DeployAnchor()
+
+
+# An alias for notebooks from earlier releases.
+anchor = anchor_overlay

@@ -35,7 +35,7 @@ def choose_anchor_to_restart(unreachable: Collection[NodePair], restarted: Colle
 
 
 def ensure_discovery(book: Book, network: str, manager: Engine) -> None:
-    """Restart anchors until every engine can reach the other anchors. The step ``reach`` reports other failures.
+    """Restart anchors until every engine can reach the other anchors. ``check_overlay`` reports other failures.
 
     Raises:
         WaitTimeout: An anchor does not start.

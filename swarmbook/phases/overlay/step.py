@@ -258,4 +258,8 @@ def desired_network(params: Params, observed: OverlayState) -> Network:
     return Network(params.overlay_network, str(ipaddress.ip_network(params.overlay_subnet)), mtu, encrypted=encrypted)
 
 
-create = CreateOverlay()
+create_overlay = CreateOverlay()
+
+
+# An alias for notebooks from earlier releases.
+create = create_overlay

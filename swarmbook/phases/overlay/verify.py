@@ -40,7 +40,7 @@ def pairs_to_retry(
 
 
 @look()
-def reach(book: Book) -> CheckTable:
+def check_overlay(book: Book) -> CheckTable:
     """Ping between the containers of all nodes. An MTU-sized packet must pass, and a larger packet must not."""
     manager = require_swarm(book)
     found = find_network(book, manager)
@@ -116,3 +116,7 @@ def _ping_until_decided(
 
 def _describe_ping(passes: bool) -> str:
     return "passes" if passes else "does not"
+
+
+# An alias for notebooks from earlier releases.
+reach = check_overlay

@@ -132,7 +132,7 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
         return {name: (seen or {}).get(name) or Disk(device, size=1) for name in params.nodes}
 
 
-lay_out = LayOutDisks()
+prepare_disks = LayOutDisks()
 
 
 def desired_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
@@ -406,3 +406,7 @@ def _require_wipe_allowed(params: Params, name: str, disk: Disk) -> None:
         next=f"inspect the disk: swarmbook ssh {name} lsblk -f; to erase it, set wipe_disks: [{name}] in the parameters",
         code=Code.DISK_NOT_EMPTY,
     )
+
+
+# An alias for notebooks from earlier releases.
+lay_out = prepare_disks

@@ -246,4 +246,8 @@ def command_for(family: Family, change: Change) -> Script:
     return family.install_command(change.names)
 
 
-system = InstallSoftware()
+install_packages = InstallSoftware()
+
+
+# An alias for notebooks from earlier releases.
+system = install_packages

@@ -81,7 +81,7 @@ def engine_checks(local: Mapping[str, LocalSwarmState]) -> list[Check]:
 
 
 @look()
-def nodes_table(book: Book) -> CheckTable:
+def check_nodes(book: Book) -> CheckTable:
     """Show every node's role, state, manager status, engine and labels.
 
     If any engine does not respond, show only the engines' states. If a port is blocked, show only the ports.
@@ -103,3 +103,7 @@ def nodes_table(book: Book) -> CheckTable:
     show_picture(topology(cards, "The swarm"), "the swarm: the table below")
     rows.append(Check("cluster", "engine versions", wanted="one", seen=", ".join(engines), ok=len(engines) == 1))
     return CheckTable(rows)
+
+
+# An alias for notebooks from earlier releases.
+nodes_table = check_nodes

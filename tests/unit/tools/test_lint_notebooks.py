@@ -123,7 +123,7 @@ MISTAKES: dict[str, tuple[Edit, str]] = {
     "a dead link": (replace(-1, "07_bootstrap_galera", "09_gone"), "cell 10: broken link: 09_gone.ipynb#top"),
     "a misspelled name": (replace(-1, "## Conclusion", "## Conclusion\n\nMariadb runs."), "cell 10: Mariadb should be spelled MariaDB"),
     "an import that shadows a parameter": (source(2, "from swarmbook.phases import overlay, nodes"), "cell 3: imports nodes, which shadows a parameter of this notebook"),
-    "a wrong step": (source(4, "overlay.reach(book)"), "its steps are overlay.reach(book), overlay.anchor(book), overlay.reach(book); swarmbook.model.phases has overlay.create(book), overlay.anchor(book), overlay.reach(book)"),
+    "a wrong step": (source(4, "overlay.check_overlay(book)"), "its steps are overlay.check_overlay(book), overlay.anchor_overlay(book), overlay.check_overlay(book); swarmbook.model.phases has overlay.create_overlay(book), overlay.anchor_overlay(book), overlay.check_overlay(book)"),
     "an explore cell as a step": (lambda nb: nb["cells"][8]["metadata"].update(tags=["explore"]), "cell 9: an `explore` cell needs the tag `bootstrap`"),
     "an explore cell among the steps": (lambda nb: nb["cells"][4]["metadata"].update(tags=["bootstrap", "explore"]), "cell 5: `explore` cells belong after the last step"),
     "an explore cell that can fail a run": (lambda nb: nb["cells"][8]["metadata"].update(tags=["bootstrap", "explore"]), "cell 9: an `explore` cell must end with a call"),

@@ -7,14 +7,10 @@ from pathlib import Path
 
 from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
-from swarmbook.book.step import look
 from swarmbook.components.ca_rotation import expiry_alert_days
-from swarmbook.components.galera.members import member_name
-from swarmbook.model.checks import Check, CheckTable
+from swarmbook.model.checks import Check
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import CertificateAuthority, Purpose, days_left, expiry_of
-
-__all__ = ["checks", "left", "of_members", "summary"]
 
 
 def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> list[Check]:
@@ -97,16 +93,3 @@ def summary(cluster: Cluster) -> str:
 
 def _leaf_certificate_files(folder: Path) -> list[Path]:
     return [file for file in sorted(folder.glob("*.pem")) if file.stem != "ca" and not file.stem.startswith("ca-")]
-
-
-@look(hosts=0)
-def left(book: Book) -> CheckTable:
-    """Show the remaining validity of the Docker and Consul certificates, and fail if renewal is overdue."""
-    return CheckTable(checks(book, (Purpose.ENGINE, Purpose.CONSUL), book.params.nodes))
-
-
-@look(hosts=0)
-def of_members(book: Book) -> CheckTable:
-    """Show the remaining validity of the members' certificates, which notebook 07 renews."""
-    members = [member_name(book.params, node) for node in book.params.members()]
-    return CheckTable(checks(book, (Purpose.REPLICATION, Purpose.DATABASE), members))
