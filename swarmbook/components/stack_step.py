@@ -19,6 +19,7 @@ from swarmbook.images.pins import recipe_of
 from swarmbook.model.change import WAITS, Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Material
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 
 
@@ -176,8 +177,12 @@ class StackStep(Step[State, Desired]):
         checks = []
         for service, spec in wanted.specs.items():
             name = f"{self.stack_name(wanted.params)}_{service}"
-            actual = "as the file says" if seen.specs.get(service) == spec else "another"
-            checks.append(equal("cluster", f"service {name}", "as the file says", actual))
+            actual = id_of("matches the stack file") if seen.specs.get(service) == spec else id_of("different")
+            checks.append(
+                equal(
+                    "cluster", id_of("definition of service {name}", name=name), id_of("matches the stack file"), actual
+                )
+            )
         return checks
 
     def files(self, book: Book, wanted: Desired) -> Mapping[str, str]:

@@ -1,4 +1,8 @@
-"""Display titles for check names and values. JSON output and run records keep the original, released wording."""
+"""Convert between the displayed titles of check names and values, and their IDs.
+
+The source and the screen use the titles. ``Check`` objects, JSON output and run records hold the IDs, which are the
+wording of release 0.1.0.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,30 @@ def _patterns(section: Section) -> list[tuple[re.Pattern[str], str]]:
                 pattern += f"(?P<{name}>{'.+' if dots else '[^ ]+'}){re.escape(text)}"
             patterns.append((re.compile(pattern), title))
     return patterns
+
+
+@functools.cache
+def _id_templates() -> dict[str, str]:
+    """Return the ID of each title, as a template for ``str.format``."""
+    templates = {}
+    for section in titles().values():
+        for id, title in section.items():
+            templates[title] = PLACEHOLDER.sub(r"{\1}", id)
+    return templates
+
+
+def id_of(title: str, /, **fields: object) -> str:
+    """Return the ID of a check's name or value whose wording has changed since its release.
+
+    Args:
+        title: The displayed text, as a literal copy of its entry in ``released_checks.yaml``.
+        fields: The values of the title's placeholders.
+
+    Example:
+        >>> id_of("firewall"), id_of("target of {name}", name="galera-writer")
+        ('wall', 'galera-writer leads to')
+    """
+    return _id_templates()[title].format_map(fields)
 
 
 def title_of(section: Section, id: str) -> str:

@@ -1,6 +1,7 @@
 # The display text of the check names and values that release 0.1.0 stored in run records and JSON output.
 #
 # Records contain only the keys, and `swarmbook diff` matches runs by them, so never change a key.
+# The source passes the display text to `id_of`, which returns the key.
 # A new check needs no entry: it is displayed as written. In a key, {name} matches one word and {name...} any text.
 
 check:

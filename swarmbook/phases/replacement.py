@@ -17,6 +17,7 @@ from swarmbook.components.swarm.state import list_nodes
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.providers import provider_for
 
@@ -130,7 +131,7 @@ class DiscardMachines(Step[Others, Params]):
     def verify(self, wanted: Params, seen: Others) -> list[Check]:
         left = {name: [thing for node, thing in seen.parts if node == name] for name in wanted.replace}
         return [
-            equal(name, "what is left of its machine", "nothing", ", ".join(things) or "nothing")
+            equal(name, id_of("remaining resources of the old machine"), "nothing", ", ".join(things) or "nothing")
             for name, things in left.items()
         ]
 

@@ -14,6 +14,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.text import join_with_verb
 from swarmbook.model.checks import Check
+from swarmbook.model.released_checks import id_of
 
 #: From this version on, TLS settings have their own stanza. Debian's Consul is older, and HashiCorp's is newer.
 TLS_STANZA_SINCE = (1, 12)
@@ -118,13 +119,21 @@ def raft_check(version: tuple[int, ...], configs: Mapping[str, Mapping[str, Any]
         return []
     clients = _client_nodes(configs)
     is_open = bool(clients) and clients_can_write_raft(version)
-    actual = "servers alone"
+    actual = id_of("servers only")
     if is_open:
         actual = f"servers, and clients on {', '.join(clients)}"
         if accepted:
             actual += " (risk accepted with consul_source: debian)"
-    expected = "servers alone, or as accepted"
-    return [Check("cluster", f"who may write raft ({_CVE})", wanted=expected, seen=actual, ok=accepted or not is_open)]
+    expected = id_of("servers only, unless the risk is accepted")
+    return [
+        Check(
+            "cluster",
+            id_of("agents that can write to Raft ({cve})", cve=_CVE),
+            wanted=expected,
+            seen=actual,
+            ok=accepted or not is_open,
+        )
+    ]
 
 
 def version_check(version: tuple[int, ...], fallback_reason: str = "") -> list[Check]:

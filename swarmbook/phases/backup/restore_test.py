@@ -21,6 +21,7 @@ from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.phases.backup.step import backup_taken_by
 from swarmbook.ssh.commands import sh
@@ -100,11 +101,15 @@ def prove(book: Book) -> Table | list[Check]:
             host.run(cleanup_command(_CONTAINER, work), check=False)
         rows = [
             Check(
-                node, "restored for a trial", wanted="a server starts on it", seen=describe_snapshot(snapshot), ok=True
+                node,
+                id_of("test restore"),
+                wanted=id_of("a server starts on the restored data"),
+                seen=describe_snapshot(snapshot),
+                ok=True,
             ),
             equal(
                 node,
-                "tables that are not well",
+                id_of("tables that fail CHECK TABLE"),
                 "none",
                 "; ".join(f"{name}: {message}" for name, message in restored.problems.items()) or "none",
             ),
@@ -149,12 +154,16 @@ def _compare_with_member(
     book: Book, host: Host, member: str, folder: str, snapshot: Snapshot, restored: TableReport
 ) -> Check:
     """Compare the checksums with those of a live member, if nothing was committed since the backup."""
-    name = "checksums, against the member's"
+    name = id_of("table checksums, compared with the member")
     expected = "the same for every table"
     for _ in range(2):
         if host.ask(member_position_probe(member, folder)).position != snapshot.position:
             return Check(
-                host.name, name, wanted=expected, seen="not comparable: there were commits since the backup", ok=True
+                host.name,
+                name,
+                wanted=expected,
+                seen=id_of("not comparable, because of commits since the backup"),
+                ok=True,
             )
         live = host.ask(table_report_probe(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
         if host.ask(member_position_probe(member, folder)).position == snapshot.position:
@@ -168,4 +177,6 @@ def _compare_with_member(
                 else f"the same for {format_count(matching, 'table')}",
                 ok=not different,
             )
-    return Check(host.name, name, wanted=expected, seen="not comparable: there were commits meanwhile", ok=True)
+    return Check(
+        host.name, name, wanted=expected, seen=id_of("not comparable, because of commits during the test"), ok=True
+    )

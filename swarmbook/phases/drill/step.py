@@ -12,6 +12,7 @@ from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
 from swarmbook.components.workload.run import draw_workload
 from swarmbook.model.checks import Check, CheckTable, Table
+from swarmbook.model.released_checks import id_of
 from swarmbook.phases.drill.faults import FAULTS, KEEPS_QUORUM
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import DrillResult, Result, run_drill
@@ -91,18 +92,18 @@ def result_checks(result: Result, members: int = 3) -> list[Check]:
     target_s, limit_s = (fault.target_s, fault.limit_s) if has_quorum else (None, None)
     in_time = limit_s is None or result.gap_s <= limit_s
     if target_s and in_time:
-        gap = f"{target_s:g} s are wanted"
+        gap = id_of("{seconds} s or less", seconds=f"{target_s:g}")
     elif limit_s:
         gap = f"at most {limit_s:g} s"
     else:
         gap = "-"
     return [
-        Check("lab", "the fault was done", wanted="yes", seen=result.not_done or "yes", ok=not result.not_done),
+        Check("lab", id_of("fault injected"), wanted="yes", seen=result.not_done or "yes", ok=not result.not_done),
         Check(
             "cluster",
-            "noticed by a member that was not hit",
+            id_of("time until an unaffected member detected the fault"),
             wanted="-",
-            seen=_seconds(result.detect_s, "not at all"),
+            seen=_seconds(result.detect_s, id_of("not detected")),
             ok=True,
         ),
         Check("application", "longest time without a commit", wanted=gap, seen=_seconds(result.gap_s), ok=in_time),
@@ -116,21 +117,21 @@ def result_checks(result: Result, members: int = 3) -> list[Check]:
         ),
         Check(
             "cluster",
-            "two members took commits at once",
+            id_of("two members accepted commits at the same time"),
             wanted="never",
             seen=f"for {result.double_s:.3f} s" if result.double_s else "never",
             ok=not result.double_s,
         ),
         Check(
             "cluster",
-            "all members serve again, by themselves",
+            id_of("all members recovered automatically"),
             wanted="yes",
             seen=_seconds(result.whole_s, "no: " + "; ".join(result.wrong)),
             ok=result.whole_s is not None,
         ),
         Check(
             "cluster",
-            "the swarm, its services and Consul are whole again",
+            id_of("swarm, services and Consul recovered"),
             wanted="yes",
             seen=result.unhealed or "yes",
             ok=not result.unhealed,

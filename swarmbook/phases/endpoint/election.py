@@ -14,6 +14,7 @@ from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_a
 from swarmbook.components.galera.members import member_name, sql_command
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 
 #: Seconds to wait for the running members to elect a new writer.
@@ -105,7 +106,7 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
     def verify(self, wanted: Params, seen: Mapping[str, AgentStatus]) -> list[Check]:
         writer = writer_among(wanted, seen)
         follows = next((agent.follows for agent in seen.values() if agent.follows), "")
-        title = f"the one that follows {follows}" if follows else "the writer"
+        title = id_of("member that replicates from {source}", source=follows) if follows else id_of("elected writer")
         rows = [
             Check(
                 "cluster",
@@ -116,12 +117,12 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
             )
         ]
         for node, agent in seen.items():
-            writer_state = "replica, fenced" if follows else "writer, open"
-            expected = writer_state if node == writer else "reader, fenced"
+            writer_state = id_of("replica, read-only") if follows else id_of("writer, writable")
+            expected = writer_state if node == writer else id_of("reader, read-only")
             rows.append(
                 equal(
                     node,
-                    f"{member_name(wanted, node)} is",
+                    id_of("role of {member}", member=member_name(wanted, node)),
                     expected,
                     f"{agent.role}, {'fenced' if agent.read_only else 'open'}",
                 )

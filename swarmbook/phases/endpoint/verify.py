@@ -23,6 +23,7 @@ from swarmbook.components.galera.members import (
 )
 from swarmbook.components.galera.sql import VERIFY_SCHEMA, connect
 from swarmbook.model.checks import CheckTable, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.hosts import Host
@@ -111,7 +112,7 @@ def prove(book: Book) -> CheckTable:
             rows.append(
                 equal(
                     node,
-                    f"{endpoint_name(params, role)}, in a container",
+                    id_of("DNS lookup of {name} in a container", name=endpoint_name(params, role)),
                     f"{count} addresses",
                     f"{resolved} addresses",
                 )
@@ -119,20 +120,25 @@ def prove(book: Book) -> CheckTable:
         rows += [
             equal(
                 node,
-                f"{endpoint_name(params, 'writer')} leads to",
+                id_of("target of {name}", name=endpoint_name(params, "writer")),
                 f"{writer}, open",
                 _describe_backend(writer_backend),
             ),
             equal(
                 node,
-                f"{endpoint_name(params, 'reader')} leads to",
+                id_of("target of {name}", name=endpoint_name(params, "reader")),
                 "a member that is Synced",
                 _describe_reader(reader_backend, params, agents),
             ),
-            equal(node, "a row of the writer's, read by the reader", "there", "there" if row else "not there"),
             equal(
                 node,
-                "TLS, both names verified",
+                id_of("test row, read through the reader endpoint"),
+                id_of("present"),
+                id_of("present") if row else id_of("missing"),
+            ),
+            equal(
+                node,
+                id_of("TLS to both endpoints, host names verified"),
                 "TLSv1.3, TLSv1.3",
                 f"{writer_backend.tls_version}, {reader_backend.tls_version}",
             ),
@@ -141,7 +147,10 @@ def prove(book: Book) -> CheckTable:
         member = member_name(params, node)
         rows.append(
             equal(
-                node, f"{member} takes writes", "yes" if member == writer else "no", "no" if agent.read_only else "yes"
+                node,
+                id_of("{member} accepts writes", member=member),
+                "yes" if member == writer else "no",
+                "no" if agent.read_only else "yes",
             )
         )
     return CheckTable(rows)
@@ -185,20 +194,27 @@ def _standby_checks(
         rows += [
             equal(
                 node,
-                f"{endpoint_name(params, 'reader')}, in a container",
+                id_of("DNS lookup of {name} in a container", name=endpoint_name(params, "reader")),
                 f"{count} addresses",
                 f"{resolved} addresses",
             ),
             equal(
                 node,
-                f"{endpoint_name(params, 'reader')} leads to",
+                id_of("target of {name}", name=endpoint_name(params, "reader")),
                 "a member that is Synced",
                 _describe_reader(reader_backend, params, agents),
             ),
-            equal(node, "TLS, the name verified", "TLSv1.3", reader_backend.tls_version),
+            equal(node, id_of("TLS, host name verified"), "TLSv1.3", reader_backend.tls_version),
         ]
     for node, agent in agents.items():
-        rows.append(equal(node, f"takes writes while it follows {follows}", "no", "no" if agent.read_only else "yes"))
+        rows.append(
+            equal(
+                node,
+                id_of("accepts writes while replicating from {source}", source=follows),
+                "no",
+                "no" if agent.read_only else "yes",
+            )
+        )
     return CheckTable(rows)
 
 

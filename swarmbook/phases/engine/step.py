@@ -38,6 +38,7 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
 from swarmbook.model.health import OriginalEngineState, SwarmState
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
@@ -195,8 +196,8 @@ class ConfigureEngines(Step[Mapping[str, EngineState], DesiredEngines]):
                 equal(
                     name,
                     f"API on {params.docker_api_port} (mutual TLS)",
-                    "answers us, refuses strangers",
-                    engine.api or "was not there to ask",
+                    id_of("accepts swarmbook, rejects untrusted clients"),
+                    engine.api or id_of("not available"),
                 ),
             ]
         return rows

@@ -16,6 +16,7 @@ from swarmbook.components.firewall.ports import NODES_AND_CONTAINERS, AllowedSou
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.node import Node
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.phases.firewalls.apply import (
     confirm_rules,
@@ -146,7 +147,7 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
     def verify(self, wanted: DesiredFirewalls, seen: Mapping[str, FirewallState]) -> list[Check]:
         if not wanted.enabled:
             return [
-                equal(host, "wall", "none", "there" if firewall.installed else "none")
+                equal(host, id_of("firewall"), "none", id_of("present") if firewall.installed else "none")
                 for host, firewall in seen.items()
             ]
         rows = []
@@ -155,9 +156,9 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             rows.append(
                 Check(
                     host,
-                    "wall",
-                    wanted="loaded, unchanged, and at boot",
-                    seen=why or "loaded, unchanged, and at boot",
+                    id_of("firewall"),
+                    wanted=id_of("loaded, unchanged, enabled at boot"),
+                    seen=why or id_of("loaded, unchanged, enabled at boot"),
                     ok=not why,
                 )
             )
@@ -170,9 +171,9 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
             rows += [
                 Check(
                     host,
-                    f"for {sources} alone",
+                    id_of("ports restricted to {sources}", sources=sources),
                     wanted=" ".join(ports),
-                    seen="open to anyone" if why else " ".join(ports),
+                    seen=id_of("unrestricted") if why else " ".join(ports),
                     ok=not why,
                 )
                 for sources, ports in audiences.items()
@@ -239,9 +240,9 @@ def firewall_check(host: str, firewall: FirewallState) -> Check:
     )
     return Check(
         host,
-        "wall",
-        wanted="stands",
-        seen=f"{problem}; to repair it: swarmbook run PARAMS --only 03" if problem else "stands",
+        id_of("firewall"),
+        wanted=id_of("active"),
+        seen=f"{problem}; to repair it: swarmbook run PARAMS --only 03" if problem else id_of("active"),
         ok=not problem,
     )
 

@@ -25,6 +25,7 @@ from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
 from swarmbook.components.galera.users import Login, Logins, account_statements, logins_probe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
@@ -141,7 +142,12 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
     def verify(self, wanted: DesiredAccounts, seen: Logins) -> list[Check]:
         rows = [*_login_checks(wanted.logins, seen), *declared_checks(wanted.declared, seen.catalog)]
         obsolete = ", ".join(_obsolete_accounts(wanted, seen))
-        return [*rows, equal("cluster", "root and earlier administrators", "no login", obsolete or "no login")]
+        return [
+            *rows,
+            equal(
+                "cluster", id_of("remote login for root and former administrators"), "no login", obsolete or "no login"
+            ),
+        ]
 
     def assume(self, ahead: Forecast, params: Params, seen: Logins | None) -> Logins:
         return seen or Logins("", {})
@@ -181,10 +187,10 @@ def _login_checks(logins: Mapping[str, Login], seen: Logins) -> list[Check]:
     rows = []
     for name, login in logins.items():
         actual = seen.by_name.get(name)
-        method = actual.description if actual is not None else "no such login"
+        method = actual.description if actual is not None else id_of("account missing")
         if actual is not None and method == login.description and actual != login:
-            method = "another password"
-        rows.append(equal("cluster", f"{name}@'%' is let in by", login.description, method))
+            method = id_of("different password")
+        rows.append(equal("cluster", id_of("authentication of {user}@'%'", user=name), login.description, method))
     return rows
 
 

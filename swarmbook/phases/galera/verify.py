@@ -28,6 +28,7 @@ from swarmbook.components.galera.tables import check_replicated, unsafe_tables_p
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.deployed import MaterialKind, parse_deployed_software
+from swarmbook.model.released_checks import id_of
 from swarmbook.phases.galera.accounts import account_drift_checks
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
@@ -113,7 +114,7 @@ def check_members(book: Book) -> CheckTable:
             Check(
                 name,
                 "wsrep_cluster_state_uuid",
-                wanted="one for all",
+                wanted=id_of("the same on all members"),
                 seen=status["wsrep_cluster_state_uuid"],
                 ok=len(uuids) == 1,
             ),
@@ -135,7 +136,7 @@ def check_members(book: Book) -> CheckTable:
             equal(name, "innodb_flush_log_at_trx_commit", 1, report.flush_log_setting),
             Check(
                 name,
-                "versions, to know",
+                id_of("versions"),
                 wanted="-",
                 seen=f"{versions[name]}, Galera {_galera_version(status)}",
                 ok=True,
@@ -264,7 +265,12 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
     writable = _writable_members(cursors)
     expected = ", ".join(f"{domain}: {count}" for domain, count in sorted(target.items())) or "nothing yet"
     return [
-        equal("cluster", f"members that take writes while it follows {source}", "none", " ".join(writable) or "none"),
+        equal(
+            "cluster",
+            id_of("writable members while replicating from {source}", source=source),
+            "none",
+            " ".join(writable) or "none",
+        ),
         *(
             Check(
                 name,
@@ -296,8 +302,8 @@ def check_replication(book: Book) -> CheckTable:
         # All members are writable without an endpoint. After notebook 20, only the writer is.
         writable_check = Check(
             "cluster",
-            "members that take writes",
-            wanted="all, or the writer alone",
+            id_of("writable members"),
+            wanted=id_of("all, or only the writer"),
             seen=" ".join(writable) or "none",
             ok=len(writable) in (1, len(members)),
         )
@@ -324,7 +330,12 @@ def check_replication(book: Book) -> CheckTable:
                 )
                 actual = [row[0] for row in cursor.fetchall()]
                 rows.append(
-                    equal(name, "rows of all that take writes, read here", " ".join(sorted(writable)), " ".join(actual))
+                    equal(
+                        name,
+                        id_of("test rows received from the writable members"),
+                        " ".join(sorted(writable)),
+                        " ".join(actual),
+                    )
                 )
                 connections[name].commit()
                 cache_counters(name, service_name(book.params, name), cursor)

@@ -31,13 +31,14 @@ from swarmbook.components.monitoring.services import LOGIN, consul_tokens, passw
 from swarmbook.components.preconditions import require_consul
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
 #: The format of a stored password hash. An account with any other value has no usable password.
 _PASSWORD_HASH = re.compile(r"\*[0-9A-F]{40}")
-_AUTHENTICATION_LABEL = "a password over TLS, to read status and variables"
+_AUTHENTICATION_LABEL = id_of("password over TLS, read access to status and variables")
 
 
 @dataclass(frozen=True)
@@ -179,19 +180,19 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
 
     def verify(self, wanted: DesiredAccess, seen: AccessState) -> list[Check]:
         if not seen.account.hash:
-            login = "no such login"
+            login = id_of("account missing")
         elif seen.account.hash == wanted.password_hash:
             login = _AUTHENTICATION_LABEL
         else:
-            login = "another"
+            login = id_of("different")
         return [
-            equal("cluster", f"{LOGIN}@'%' is let in by", _AUTHENTICATION_LABEL, login),
+            equal("cluster", id_of("authentication of {user}@'%'", user=LOGIN), _AUTHENTICATION_LABEL, login),
             *(
                 equal(
                     "cluster",
                     f"Consul's token {token.name}",
-                    "there",
-                    "there" if _has_current_token(token, seen) else "not there",
+                    id_of("present"),
+                    id_of("present") if _has_current_token(token, seen) else id_of("missing"),
                 )
                 for token in wanted.tokens
             ),

@@ -17,6 +17,7 @@ from swarmbook.components.stack_step import StackState, StackStep
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
@@ -131,7 +132,12 @@ class DeployMonitoring(StackStep[MonitoringState, DesiredMonitoring]):
     def verify(self, wanted: DesiredMonitoring, seen: MonitoringState) -> list[Check]:
         return [
             *self.check_definitions(wanted, seen),
-            equal("cluster", "does not run yet", "none", "; ".join(services_not_running(seen)) or "none"),
+            equal(
+                "cluster",
+                id_of("monitoring services that are not running"),
+                "none",
+                "; ".join(services_not_running(seen)) or "none",
+            ),
             stack.replaced_secrets_check(seen.secrets, wanted.secrets),
         ]
 

@@ -21,6 +21,7 @@ from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, labelled_placement, plan_labels
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.phases.overlay.discovery import ensure_discovery
 from swarmbook.phases.overlay.endpoints import anchor_stack
@@ -114,17 +115,17 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
         ensure_discovery(book, book.params.overlay_network, book.engine(manager))
 
     def verify(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Check]:
-        expected = "as the file says"
+        expected = id_of("matches the stack file")
         return [
             equal(
                 "cluster",
-                f"service {wanted.stack}_{_SERVICE_NAME}",
+                id_of("definition of service {name}", name=f"{wanted.stack}_{_SERVICE_NAME}"),
                 expected,
-                expected if seen.spec == wanted.spec else "another",
+                expected if seen.spec == wanted.spec else id_of("different"),
             ),
             equal(
                 "cluster",
-                "nodes that it leaves out",
+                id_of("nodes excluded from the service"),
                 "none",
                 ", ".join(name for name in wanted.nodes if name not in seen.labelled_nodes) or "none",
             ),

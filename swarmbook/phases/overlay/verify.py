@@ -13,6 +13,7 @@ from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import CheckTable, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, ping_probe, wait_for_anchors
 from swarmbook.phases.overlay.pings import NodePair, PingResult
 from swarmbook.phases.overlay.step import find_network
@@ -73,8 +74,8 @@ def check_overlay(book: Book) -> CheckTable:
     return CheckTable(
         equal(
             source,
-            f"{found.mtu} bytes to {target}, and {found.mtu + 1}",
-            "passes, does not",
+            id_of("packets of {size} and {larger} bytes to {node}", size=found.mtu, node=target, larger=found.mtu + 1),
+            id_of("delivered, dropped"),
             f"{_describe_ping(result.full_size)}, {_describe_ping(result.oversized)}",
         )
         for (source, target), result in results.items()

@@ -20,6 +20,7 @@ from swarmbook.components.host.layouts import LAYOUTS, PHYSICAL_VOLUME, Layout
 from swarmbook.model.change import Action, Change, Word, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.node import NO_DISK
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.render.changes import describe_layers
 from swarmbook.ssh.commands import Script
@@ -110,7 +111,13 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
                 continue
             if name not in wanted.targets:
                 rows.append(
-                    Check(name, f"under {MOUNT_POINT}", wanted="left alone", seen=disk.current_filesystem, ok=True)
+                    Check(
+                        name,
+                        id_of("storage for {path}", path=MOUNT_POINT),
+                        wanted=id_of("not managed"),
+                        seen=disk.current_filesystem,
+                        ok=True,
+                    )
                 )
                 continue
             layout = wanted.targets[name].layout
@@ -276,7 +283,7 @@ def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
         ),
         Check(
             name,
-            "engine waits for it",
+            id_of("Docker requires the mount"),
             wanted="yes",
             seen="yes" if disk.has_mount_dependency else "no",
             ok=disk.has_mount_dependency,

@@ -27,6 +27,7 @@ from swarmbook.components.images.delivery import needs_first_build
 from swarmbook.images.builder import require_builder
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.node import Node
+from swarmbook.model.released_checks import id_of
 from swarmbook.model.subnets import Networks, subnet_advice
 from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
@@ -115,7 +116,7 @@ def _platform_checks(params: Params, node: Node, facts: NodeFacts, architecture:
             node,
             "packet filtering",
             expected="supported by the kernel",
-            actual="not supported" if netfilter else "nothing is known to be missing",
+            actual="not supported" if netfilter else id_of("no missing features detected"),
             ok=not netfilter,
             fix="; ".join(netfilter),
         ),
@@ -214,7 +215,7 @@ def _system_checks(node: Node, facts: NodeFacts) -> list[Check]:
         _check_with_fix(
             node,
             "system",
-            expected="one that the book knows, with systemd",
+            expected=id_of("supported, with systemd"),
             actual=system,
             ok=supported and facts.init_process == "systemd",
             fix=fix or f"PID 1 is {facts.init_process}",
@@ -228,12 +229,12 @@ def _system_checks(node: Node, facts: NodeFacts) -> list[Check]:
             fix=f"run modprobe -a {' '.join(name.lower() for name in lacking)}, "
             "or install a kernel with these modules (Ubuntu: linux-modules-extra-$(uname -r))",
         ),
-        Check(node.name, "kernel, to know", wanted="-", seen=", ".join(notes), ok=True),
+        Check(node.name, id_of("optional kernel features"), wanted="-", seen=", ".join(notes), ok=True),
         *(
             [
                 Check(
                     node.name,
-                    "packages, to know",
+                    id_of("package manager activity"),
                     wanted="-",
                     seen=f"{facts.package_manager_user} is running; notebooks 02 and 03 wait for it",
                     ok=True,
@@ -260,8 +261,8 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
     forwarded = [
         _check_with_fix(
             node,
-            "SSH forwards connections",
-            expected="to the engine's API and Consul's",
+            id_of("SSH port forwarding"),
+            expected=id_of("to the Docker API and the Consul API"),
             actual=f"not to {barred}" if barred else "to both",
             ok=not barred,
             fix="set AllowTcpForwarding local in sshd_config, remove any PermitOpen, "
@@ -308,43 +309,51 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
         Check(node.name, "hostname", wanted="-", seen=facts.hostname.split(".")[0], ok=True),
         _check_with_fix(
             node,
-            "a machine of its own",
+            id_of("unique machine identity"),
             expected="unique address and host key",
             actual=f"the same as {', '.join(duplicates)}"
             if duplicates
-            else f"shared with none of {format_count(len(others), 'node')}",
+            else id_of("unique, compared with {nodes}", nodes=format_count(len(others), "node")),
             ok=not duplicates,
             fix="check whether the host is listed twice; if it is a clone: rm /etc/ssh/ssh_host_*; ssh-keygen -A",
         ),
         _check_with_fix(
             node,
-            "address among the nodes",
-            expected="one of its own",
+            id_of("private address"),
+            expected=id_of("assigned to this node"),
             actual=own_address,
             ok=node.private_address in facts.addresses,
             fix=f"private_addresses: [{node.name}=ADDRESS]",
         ),
         Check(
             node.name,
-            "names of the others",
+            id_of("addresses that other nodes' names resolve to"),
             wanted="-",
             seen=", ".join(f"{name} resolves to {address}" for name, address in elsewhere.items())
-            or f"{len(facts.resolved_names)} theirs, {len(others) - len(facts.resolved_names)} unknown",
+            or id_of(
+                "{correct} correct, {unknown} not resolvable",
+                correct=len(facts.resolved_names),
+                unknown=len(others) - len(facts.resolved_names),
+            ),
             ok=True,
         ),
         Check(
             node.name,
-            "name servers, to know",
+            id_of("DNS response time"),
             wanted="-",
             seen=f"no DNS response within {DNS_TIMEOUT_S} s for {', '.join(facts.timed_out_names)}: downloads will fail; check /etc/resolv.conf"
             if facts.timed_out_names
-            else f"{format_count(len(others), 'name')} asked, each answered within {DNS_TIMEOUT_S} s",
+            else id_of(
+                "{names} looked up, each with a response within {seconds} s",
+                names=format_count(len(others), "name"),
+                seconds=DNS_TIMEOUT_S,
+            ),
             ok=True,
         ),
         _check_with_fix(
             node,
             "clock",
-            expected=f"within {_MAX_SKEW_S:g} s of the others'",
+            expected=id_of("within {seconds} s of the other nodes", seconds=f"{_MAX_SKEW_S:g}"),
             actual=peer_skew,
             ok=not skewed,
             fix="run timedatectl set-ntp true, or install chrony",
@@ -352,8 +361,8 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
         ),
         _check_with_fix(
             node,
-            "clock, from here",
-            expected=f"within {_MAX_LOCAL_SKEW_S:g} s of this computer's",
+            id_of("clock, compared with this computer"),
+            expected=id_of("within {seconds} s of this computer", seconds=f"{_MAX_LOCAL_SKEW_S:g}"),
             actual=local_skew,
             ok=not skewed_from_here,
             fix="synchronize the clocks of this computer and the nodes: run timedatectl set-ntp true, or install chrony",
@@ -368,7 +377,7 @@ def _describe_skew(clock: tuple[float, float]) -> str:
     More precision is pointless, because reading a clock over SSH takes a variable amount of time.
     """
     offset, uncertainty = clock
-    return f"{math.ceil(abs(offset) + uncertainty) or 1} s apart at most"
+    return id_of("at most {seconds} s apart", seconds=math.ceil(abs(offset) + uncertainty) or 1)
 
 
 def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, NodeFacts]) -> set[str]:
@@ -422,7 +431,7 @@ def _port_checks(params: Params, node: Node, facts: NodeFacts) -> list[Check]:
         _check_with_fix(
             node,
             "ports",
-            expected="free, or the book's own",
+            expected=id_of("free, or used by swarmbook"),
             actual=summary,
             ok=not foreign,
             fix="stop the process that uses the port (ss -lntup lists it), or choose another port if it has a parameter",
@@ -452,7 +461,11 @@ def _link_checks(
     summary = (
         f"{all_ports} of {all_ports} reached"
         if tried == all_ports
-        else f"{tried} of {all_ports} reached; the others not tried: no test listener starts on a node in use"
+        else id_of(
+            "{tried} of {ports} reached; the rest were not tested, because the nodes are in use",
+            tried=tried,
+            ports=all_ports,
+        )
     )
     if not_yet_admitted:
         known = summary if others else "not tried"
@@ -462,7 +475,7 @@ def _link_checks(
     rows = [
         _check_with_fix(
             node,
-            "ports of the others",
+            id_of("ports on the other nodes"),
             expected="reached",
             actual="not reached: " + "; ".join(f"{ports} of {name}" for name, ports in closed.items())
             if closed
@@ -478,12 +491,16 @@ def _link_checks(
         unknown = [name for name in others if name not in link_results.full_size_arrived]
         passes = f"{link_results.mtu} bytes, to {format_count(len(others), 'node')}"
         if unknown:
-            passes = f"not tried to {len(unknown)} of {format_count(len(others), 'node')}: ping is missing, or too slow to answer"
+            passes = id_of(
+                "not tested for {count} of {nodes}: ping is not installed, or timed out",
+                count=len(unknown),
+                nodes=format_count(len(others), "node"),
+            )
         rows.append(
             _check_with_fix(
                 node,
-                "MTU to the others",
-                expected=f"{link_results.mtu} bytes pass whole",
+                id_of("MTU to the other nodes"),
+                expected=id_of("{size} bytes without fragmentation", size=link_results.mtu),
                 actual=f"not to {', '.join(split)}" if split else passes,
                 ok=not split or 0 < params.overlay_mtu < link_results.mtu - 50,
                 fix="fix the MTU of the link between the nodes, or set overlay_mtu to the path MTU minus 50",

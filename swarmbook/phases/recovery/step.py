@@ -24,6 +24,7 @@ from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.phases.recovery.collect import collect_states
 from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, force_member, lost_transactions
 from swarmbook.phases.recovery.probe import known_positions, member_state_probe
@@ -155,14 +156,27 @@ class Recover(Step[Outage, Verdict]):
         rows = []
         for name, member in seen.members.items():
             if member.reachable:
-                check = equal(name, "its member", "serves", "serves" if member.serves else describe_member(member))
+                check = equal(
+                    name,
+                    id_of("Galera member"),
+                    id_of("in service"),
+                    id_of("in service") if member.serves else describe_member(member),
+                )
             else:
                 check = Check(
-                    name, "its member", wanted="joins when its node is back", seen=describe_member(member), ok=True
+                    name,
+                    id_of("Galera member"),
+                    wanted="joins when its node is back",
+                    seen=describe_member(member),
+                    ok=True,
                 )
             rows.append(check)
         if serving:
-            rows.append(Check("cluster", "histories", wanted="one", seen=str(len(uuids)), ok=len(uuids) == 1))
+            rows.append(
+                Check(
+                    "cluster", id_of("distinct cluster UUIDs"), wanted="one", seen=str(len(uuids)), ok=len(uuids) == 1
+                )
+            )
         return rows
 
 

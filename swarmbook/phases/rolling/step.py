@@ -18,6 +18,7 @@ from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import observe as observe_swarm
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.phases.rolling.progress import Progress, clear_progress, load_progress, save_progress
 from swarmbook.phases.rolling.turn import NODE_OPERATIONS, reactivate
 
@@ -121,7 +122,7 @@ class RollingChange(Step[RollingState, Sequence[str]]):
     def verify(self, wanted: Sequence[str], seen: RollingState) -> list[Check]:
         kind, *names = wanted
         return [
-            equal(name, kind, "had its turn", "had its turn" if name in seen.finished_nodes else "not yet")
+            equal(name, kind, id_of("done"), id_of("done") if name in seen.finished_nodes else "not yet")
             for name in names
         ]
 

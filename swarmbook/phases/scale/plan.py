@@ -9,6 +9,7 @@ from swarmbook.components.galera.members import service_name
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.phases.scale.observe import Topology
 
@@ -108,18 +109,23 @@ def topology_checks(params: Params, topology: Topology) -> list[Check]:
     extra = [name for name in topology.swarm if name not in allowed]
     servers = {*params.managers(), *params.without}
     return [
-        equal("cluster", "machines that are not named", "none", ", ".join(topology.leaving) or "none"),
-        equal("cluster", "nodes of the swarm that are not named", "none", ", ".join(extra) or "none"),
+        equal("cluster", id_of("machines not listed in the parameters"), "none", ", ".join(topology.leaving) or "none"),
+        equal("cluster", id_of("swarm nodes not listed in the parameters"), "none", ", ".join(extra) or "none"),
         equal(
             "cluster",
             "managers that should be workers",
             "none",
             ", ".join(surplus_managers(params, topology)) or "none",
         ),
-        equal("cluster", "members that are not named", "none", ", ".join(surplus_members(params, topology)) or "none"),
         equal(
             "cluster",
-            "Consul servers that are not managers'",
+            id_of("members not listed in the parameters"),
+            "none",
+            ", ".join(surplus_members(params, topology)) or "none",
+        ),
+        equal(
+            "cluster",
+            id_of("Consul servers on nodes that are not managers"),
             "none",
             ", ".join(sorted(topology.peers - servers)) or "none",
         ),

@@ -16,6 +16,7 @@ from swarmbook.components.galera.users import Login
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import highest_seqno
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import (
     ClusterState,
@@ -202,19 +203,30 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
 
     def verify(self, wanted: DesiredReplication, seen: ReplicationPair) -> list[Check]:
         if wanted.takes_over:
-            return [Check("cluster", "follows", wanted="until it takes over", seen=_source_name(seen), ok=True)]
+            return [
+                Check(
+                    "cluster",
+                    id_of("replication source"),
+                    wanted=id_of("any, until promotion"),
+                    seen=_source_name(seen),
+                    ok=True,
+                )
+            ]
         standby = seen.standby
         writer_node = standby.writer_node(wanted.params)
         replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
         rows = [
-            equal("cluster", "follows", seen.source.owner, _source_name(seen)),
-            equal("cluster", "its replica", "runs", replica.state if replica is not None else "none"),
+            equal("cluster", id_of("replication source"), seen.source.owner, _source_name(seen)),
+            equal("cluster", id_of("replica state"), "runs", replica.state if replica is not None else "none"),
         ]
         return [
             *rows,
             *(
                 equal(
-                    node, f"{member_name(wanted.params, node)} takes writes", "no", "no" if agent.read_only else "yes"
+                    node,
+                    id_of("{member} accepts writes", member=member_name(wanted.params, node)),
+                    "no",
+                    "no" if agent.read_only else "yes",
                 )
                 for node, agent in standby.agents.items()
             ),
@@ -250,7 +262,7 @@ def _fence_new_standby(book: Book, seen: ReplicationPair) -> str:
 
 
 def _source_name(seen: ReplicationPair) -> str:
-    return seen.row.source if seen.row is not None and seen.row.replicates else "no one"
+    return seen.row.source if seen.row is not None and seen.row.replicates else id_of("none")
 
 
 def _create_replication_user(

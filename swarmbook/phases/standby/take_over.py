@@ -16,6 +16,7 @@ from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import highest_seqno
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.phases.standby.pair import (
     ClusterState,
@@ -138,8 +139,8 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
             return [
                 Check(
                     "cluster",
-                    "takes writes",
-                    wanted="no: it is a standby",
+                    id_of("accepts writes"),
+                    wanted=id_of("no (standby cluster)"),
                     seen="no" if not standby.writable_nodes else "yes",
                     ok=not standby.writable_nodes,
                 )
@@ -147,11 +148,25 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         writer_node = standby.writer_node(wanted.params)
         only_writer = [writer_node] == standby.writable_nodes
         writable_members = ", ".join(member_name(wanted.params, node) for node in standby.writable_nodes) or "none"
-        rows = [Check("cluster", "takes writes", wanted="the writer alone", seen=writable_members, ok=only_writer)]
+        rows = [
+            Check(
+                "cluster",
+                id_of("accepts writes"),
+                wanted=id_of("only the writer"),
+                seen=writable_members,
+                ok=only_writer,
+            )
+        ]
         upstream = seen.upstream
         if upstream is None:
             rows.append(
-                Check("cluster", f"{seen.source.owner} takes writes", wanted="no", seen="does not answer", ok=True)
+                Check(
+                    "cluster",
+                    id_of("{member} accepts writes", member=seen.source.owner),
+                    wanted="no",
+                    seen=id_of("unresponsive"),
+                    ok=True,
+                )
             )
         else:
             # Always check that the old source is read-only. A lost source that comes back has no record of the
@@ -159,7 +174,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
             rows.append(
                 Check(
                     "cluster",
-                    f"{seen.source.owner} takes writes",
+                    id_of("{member} accepts writes", member=seen.source.owner),
                     wanted="no",
                     seen=", ".join(upstream.writable_nodes) or "no",
                     ok=not upstream.writable_nodes,

@@ -18,6 +18,7 @@ from swarmbook.components.workload.run import (
     with_retries,
 )
 from swarmbook.model.checks import Check, CheckTable, Table, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.workload.session import Connector, Session
 
@@ -43,8 +44,10 @@ def reach(book: Book) -> CheckTable:
             else:
                 expected = "a member"
                 found = "a member" if member else "none"
-            rows.append(equal(connector.name, f"{name}, from this computer, leads to", expected, found))
-            rows.append(equal(connector.name, f"{name}: TLS, the name verified", "TLSv1.3", tls))
+            rows.append(
+                equal(connector.name, id_of("target of {name}, from this computer", name=name), expected, found)
+            )
+            rows.append(equal(connector.name, id_of("TLS to {name}, host name verified", name=name), "TLSv1.3", tls))
     return CheckTable(rows)
 
 
@@ -101,5 +104,8 @@ def prove(book: Book) -> CheckTable:
             drop_tables(book)
     tables = "left in the database" if keep_tables else "removed"
     return CheckTable(
-        [*found.checks, Check("application", "its tables", wanted="left or removed", seen=tables, ok=True)]
+        [
+            *found.checks,
+            Check("application", id_of("workload tables"), wanted=id_of("kept or removed"), seen=tables, ok=True),
+        ]
     )

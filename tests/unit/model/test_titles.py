@@ -15,7 +15,7 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.phases import PHASES
 from swarmbook.model.record import Record
 from swarmbook.model.registry import plan_title, step_id, step_title
-from swarmbook.model.released_checks import PLACEHOLDER, Section, title_of, titles
+from swarmbook.model.released_checks import PLACEHOLDER, Section, id_of, title_of, titles
 from swarmbook.model.released_steps import IDS_BY_TITLE, PLAN_TITLES_BY_ID
 from swarmbook.model.results import NotebookRecord, StepRecord
 from swarmbook.phases.planner import steps_of
@@ -25,23 +25,45 @@ from swarmbook.record.report import report_html
 from tests.unit.source import nodes_of
 
 WALL = Check("sw1", "wall", "stands", "not there", False)
+#: The titles for which ``phases/start`` still passes the ID.
+WRITTEN_AS_IDS = {"project directory", "{count} required", "not installed; run: apt-get install openssh-client"}
 
 
-def strings(root: Path) -> set[str]:
-    """Return the package's string literals, with {} for each expression in an f-string."""
-    found = set()
+def id_of_calls(root: Path) -> list[tuple[str, set[str | None]]]:
+    """Return the title and the keyword names of each call of ``id_of`` in the package. The title must be a literal."""
+    calls = []
     for file in (root / "swarmbook").rglob("*.py"):
         for node in nodes_of(file):
-            if isinstance(node, ast.JoinedStr):
-                found.add("".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values))
-            elif isinstance(node, ast.Constant) and isinstance(node.value, str):
-                found.add(node.value)
-    return found
+            if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "id_of":
+                [title] = node.args
+                calls.append((ast.literal_eval(title), {keyword.arg for keyword in node.keywords}))
+    return calls
 
 
-def test_every_released_check_id_still_occurs_in_the_source(root: Path) -> None:
-    source = strings(root)
-    assert [id for section in titles().values() for id in section if PLACEHOLDER.sub("{}", id) not in source] == []
+def test_the_source_uses_exactly_the_listed_titles(root: Path) -> None:
+    listed = {title for section in titles().values() for title in section.values()}
+    assert {title for title, _ in id_of_calls(root)} == listed - WRITTEN_AS_IDS
+
+
+def test_every_call_fills_the_placeholders_of_its_title(root: Path) -> None:
+    for title, keywords in id_of_calls(root):
+        assert keywords == {name for name, _ in PLACEHOLDER.findall(title)}, title
+
+
+@pytest.mark.parametrize("section", ["check", "value"])
+def test_every_title_yields_its_released_id(section: Section) -> None:
+    for id, title in titles()[section].items():
+        fields = {name: f"<{name}>" for name, _ in PLACEHOLDER.findall(title)}
+        assert id_of(title, **fields) == PLACEHOLDER.sub(r"<\1>", id)
+
+
+def test_a_placeholder_accepts_any_text() -> None:
+    assert id_of("storage for {path}", path="/my {data}, old") == "under /my {data}, old"
+
+
+def test_a_custom_check_keeps_words_that_equal_a_title() -> None:
+    table = CheckTable([Check("sw1", "firewall", "active", "missing", False)])
+    assert table.to_json() == [{"host": "sw1", "name": "firewall", "wanted": "active", "seen": "missing", "ok": False}]
 
 
 @pytest.mark.parametrize("number", PHASES)
