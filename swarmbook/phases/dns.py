@@ -10,9 +10,10 @@ from swarmbook.components.images.delivery import deployed_image
 from swarmbook.components.preconditions import require_consul, require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import Check, CheckTable, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.ssh.commands import main_command, sh
 
-__all__ = ["from_containers", "servers_found"]
+__all__ = ["check_dns", "from_containers", "servers_found"]
 
 _LOOKUP_SCRIPT = sh(
     "getent ahostsv4 consul.service.consul | cut -d' ' -f1 | sort -u | tr '\\n' ' '; echo; "
@@ -40,7 +41,7 @@ def servers_found(node: str, servers: Sequence[str], answer: Sequence[str]) -> C
 
 
 @look()
-def from_containers(book: Book) -> CheckTable:
+def check_dns(book: Book) -> CheckTable:
     """Resolve Consul's servers from inside a container on every node."""
     require_swarm(book)
     require_consul(book)
@@ -55,7 +56,7 @@ def from_containers(book: Book) -> CheckTable:
         rows.append(
             Check(
                 node.name,
-                "a container's first name server",
+                id_of("first name server in a container"),
                 wanted=address,
                 seen=" ".join(first),
                 ok=first == [address],
@@ -73,3 +74,7 @@ def _query_in_containers(book: Book) -> dict[str, list[str]]:
         script=_LOOKUP_SCRIPT,
     )
     return book.fleet.each(lambda host: host.run(main_command(command), check=False).stdout.splitlines())
+
+
+# An alias for notebooks from earlier releases.
+from_containers = check_dns

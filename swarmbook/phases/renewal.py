@@ -26,13 +26,14 @@ from swarmbook.components.engine.restart import is_healthy
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, alternative_names, expiry_of
 
-__all__ = ["renew"]
+__all__ = ["renew", "renew_certificates"]
 
 #: A certificate that expires within this time counts as expired. ``galera-certificates`` uses the same margin.
 EXPIRY_MARGIN = timedelta(hours=1)
@@ -134,17 +135,17 @@ class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
                     Check(
                         host,
                         f"certificate of {_holder_name(host, holder)}",
-                        wanted="has not ended",
+                        wanted=id_of("not expired"),
                         seen=f"expired {seen[host][holder]:%Y-%m-%d}",
                         ok=False,
                     )
                 )
         return expired or [
-            Check("cluster", "certificates in use", wanted="none has ended", seen="none has ended", ok=True)
+            Check("cluster", "certificates in use", wanted=id_of("none expired"), seen=id_of("none expired"), ok=True)
         ]
 
 
-renew = RenewCertificates()
+renew_certificates = RenewCertificates()
 
 
 # -- observing ---
@@ -280,3 +281,7 @@ def _wait_until_healthy(book: Book, services: Mapping[str, Sequence[str]], timeo
         next=f"swarmbook ssh {next(iter(services))} docker ps -a",
         first_s=0.2,
     )
+
+
+# An alias for notebooks from earlier releases.
+renew = renew_certificates

@@ -13,6 +13,7 @@ from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.checks import CheckTable, equal
+from swarmbook.model.released_checks import id_of
 from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, ping_probe, wait_for_anchors
 from swarmbook.phases.overlay.pings import NodePair, PingResult
 from swarmbook.phases.overlay.step import find_network
@@ -40,7 +41,7 @@ def pairs_to_retry(
 
 
 @look()
-def reach(book: Book) -> CheckTable:
+def check_overlay(book: Book) -> CheckTable:
     """Ping between the containers of all nodes. An MTU-sized packet must pass, and a larger packet must not."""
     manager = require_swarm(book)
     found = find_network(book, manager)
@@ -73,8 +74,8 @@ def reach(book: Book) -> CheckTable:
     return CheckTable(
         equal(
             source,
-            f"{found.mtu} bytes to {target}, and {found.mtu + 1}",
-            "passes, does not",
+            id_of("packets of {size} and {larger} bytes to {node}", size=found.mtu, node=target, larger=found.mtu + 1),
+            id_of("delivered, dropped"),
             f"{_describe_ping(result.full_size)}, {_describe_ping(result.oversized)}",
         )
         for (source, target), result in results.items()
@@ -116,3 +117,7 @@ def _ping_until_decided(
 
 def _describe_ping(passes: bool) -> str:
     return "passes" if passes else "does not"
+
+
+# An alias for notebooks from earlier releases.
+reach = check_overlay

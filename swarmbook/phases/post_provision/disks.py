@@ -20,6 +20,7 @@ from swarmbook.components.host.layouts import LAYOUTS, PHYSICAL_VOLUME, Layout
 from swarmbook.model.change import Action, Change, Word, by_host, refuse_unknown
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.node import NO_DISK
+from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.render.changes import describe_layers
 from swarmbook.ssh.commands import Script
@@ -110,7 +111,13 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
                 continue
             if name not in wanted.targets:
                 rows.append(
-                    Check(name, f"under {MOUNT_POINT}", wanted="left alone", seen=disk.current_filesystem, ok=True)
+                    Check(
+                        name,
+                        id_of("storage for {path}", path=MOUNT_POINT),
+                        wanted=id_of("not managed"),
+                        seen=disk.current_filesystem,
+                        ok=True,
+                    )
                 )
                 continue
             layout = wanted.targets[name].layout
@@ -132,7 +139,7 @@ class LayOutDisks(Step[Mapping[str, Disk], DesiredDisks]):
         return {name: (seen or {}).get(name) or Disk(device, size=1) for name in params.nodes}
 
 
-lay_out = LayOutDisks()
+prepare_disks = LayOutDisks()
 
 
 def desired_disks(params: Params, disks: Mapping[str, Disk]) -> DesiredDisks:
@@ -276,7 +283,7 @@ def _mount_checks(name: str, layout: Layout, disk: Disk) -> list[Check]:
         ),
         Check(
             name,
-            "engine waits for it",
+            id_of("Docker requires the mount"),
             wanted="yes",
             seen="yes" if disk.has_mount_dependency else "no",
             ok=disk.has_mount_dependency,
@@ -406,3 +413,7 @@ def _require_wipe_allowed(params: Params, name: str, disk: Disk) -> None:
         next=f"inspect the disk: swarmbook ssh {name} lsblk -f; to erase it, set wipe_disks: [{name}] in the parameters",
         code=Code.DISK_NOT_EMPTY,
     )
+
+
+# An alias for notebooks from earlier releases.
+lay_out = prepare_disks

@@ -7,14 +7,11 @@ from pathlib import Path
 
 from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
-from swarmbook.book.step import look
 from swarmbook.components.ca_rotation import expiry_alert_days
-from swarmbook.components.galera.members import member_name
-from swarmbook.model.checks import Check, CheckTable
+from swarmbook.model.checks import Check
+from swarmbook.model.released_checks import id_of
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.pki import CertificateAuthority, Purpose, days_left, expiry_of
-
-__all__ = ["checks", "left", "of_members", "summary"]
 
 
 def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> list[Check]:
@@ -47,9 +44,19 @@ def checks(book: Book, purposes: Iterable[Purpose], in_use: Collection[str]) -> 
         if not CertificateAuthority.exists(folder):
             continue
         authority = book.authority(purpose)
-        found.append(check("cluster", f"{purpose.value}: its CA", authority.certificate, _ca_advice(book, authority)))
+        found.append(
+            check(
+                "cluster",
+                id_of("{purpose} CA validity", purpose=purpose.value),
+                authority.certificate,
+                _ca_advice(book, authority),
+            )
+        )
         leaves = [file for file in _leaf_certificate_files(folder) if file.stem in in_use]
-        found += [check(file.stem, f"{purpose.value}: certificate", file.read_bytes()) for file in leaves]
+        found += [
+            check(file.stem, id_of("{purpose} certificate validity", purpose=purpose.value), file.read_bytes())
+            for file in leaves
+        ]
     return found
 
 
@@ -97,16 +104,3 @@ def summary(cluster: Cluster) -> str:
 
 def _leaf_certificate_files(folder: Path) -> list[Path]:
     return [file for file in sorted(folder.glob("*.pem")) if file.stem != "ca" and not file.stem.startswith("ca-")]
-
-
-@look(hosts=0)
-def left(book: Book) -> CheckTable:
-    """Show the remaining validity of the Docker and Consul certificates, and fail if renewal is overdue."""
-    return CheckTable(checks(book, (Purpose.ENGINE, Purpose.CONSUL), book.params.nodes))
-
-
-@look(hosts=0)
-def of_members(book: Book) -> CheckTable:
-    """Show the remaining validity of the members' certificates, which notebook 07 renews."""
-    members = [member_name(book.params, node) for node in book.params.members()]
-    return CheckTable(checks(book, (Purpose.REPLICATION, Purpose.DATABASE), members))
