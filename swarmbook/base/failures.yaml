@@ -272,7 +272,7 @@ recovery-undecided:
 drill-needs-lab:
   title: Drills and challenges run only on lab clusters
   codes: [drill-needs-lab]
-  means: "Drills and challenges kill members, cut network links and fill disks, so they require `provider: lab`. A challenge also requires exactly three members."
+  means: "Drills and challenges kill members, cut network links and fill disks, so they require `provider: lab`. So does the failover in notebook 09. A challenge also requires exactly three members."
   fix: |
     Use a lab: `swarmbook drill params/lab.yaml`.
   test: tests/live/test_no_lab.py::test_a_drill_is_refused_outside_a_lab

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-
 from swarmbook import Book
 from swarmbook.base.errors import UsageError
 from swarmbook.ssh.hosts import ChangeRefused
@@ -20,7 +18,7 @@ def require_lab(book: Book) -> None:
     provider = str(book.params.provider)
     # Without a parameter file the provider defaults to lab, so read the real provider from the inventory.
     if provider == "lab" and book.cluster.nodes:
-        provider = json.loads(book.cluster.file.read_text("utf-8")).get("provider")
+        provider = book.cluster.provider
     if provider != "lab" or len(params.members()) < 3:
         raise UsageError(
             "this exercise runs only on a lab with at least three members; nothing was changed",

@@ -108,6 +108,11 @@ class Cluster:
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             raise self._unreadable_error(f"{type(error).__name__}: {error}") from None
 
+    @property
+    def provider(self) -> str:
+        """The provider that created the nodes; empty if there is no inventory."""
+        return str(self._load().get("provider", ""))
+
     def save_nodes(self, nodes: list[Node], provider: str) -> None:
         """Write the inventory and the pinned host keys."""
         data = {"format": FORMAT, "name": self.name, "provider": provider, "nodes": [asdict(node) for node in nodes]}

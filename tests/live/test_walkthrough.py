@@ -7,6 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from swarmbook.model.phases import PHASES
+from swarmbook.record.reader import read_record
 
 from .conftest import Lab, until
 from .kernel import Session, opened
@@ -54,7 +55,7 @@ _finished: list[str] = []
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    lab = make_lab(NODES, use_seconds=600)
+    lab = make_lab(NODES)
     lab.book("ls")  # any command marks the lab for cleanup
     return lab
 
@@ -64,11 +65,11 @@ def test_each_notebook_runs_from_top_to_bottom(lab: Lab, number: str) -> None:
     assert _finished == PATH[: PATH.index(number)], "an earlier notebook failed or was not selected"
     with opened(lab, PHASES[number].file) as notebook:
         for cell in notebook.cells:
-            if cell["id"] == "09-step2":
+            if cell["id"] == "09-kill":
                 watch_a_failover(lab, notebook)
             elif cell["cell_type"] == "code":
                 run(lab, notebook, cell["id"])
-            elif number != "20" and cell["id"] != "09-failover":
+            elif number != "20":
                 type_commands(lab, cell["id"])
     _finished.append(number)
 
@@ -99,25 +100,9 @@ def writer(lab: Lab) -> str:
     return next((node for node, state in states.items() if synced and state.endswith("writer")), "")
 
 
-def transfers(lab: Lab) -> int:
-    query = "SELECT COUNT(*) FROM app.swarmbook_use_transfer"
-    code, count = lab.machine("sw1").try_sh(f"docker exec $(docker ps -qf name=galera_sw1) mariadb -N -e '{query}'")
-    return 0 if code else int(count)
-
-
 def watch_a_failover(lab: Lab, notebook: Session) -> None:
-    kill, switch = notebook.boxes("09-failover")
     first = until(lambda: writer(lab), pause=1)
-    request = notebook.start(notebook.sources["09-step2"])
-    try:
-        until(lambda: transfers(lab) > 20, pause=1, why="the application does not commit")
-        run_script(lab, kill).expect(0)
-        second = until(
-            lambda: (node := writer(lab)) != first and node, pause=1, why="no other member became the writer"
-        )
-        run_script(lab, switch.replace("sw2", "sw3") if second == "sw2" else switch).expect(0)
-        before = transfers(lab)
-        until(lambda: transfers(lab) > before + 100, pause=1, why="the application does not continue")
-    finally:
-        notebook.interrupt()
-    notebook.finish(request).passed(f"galera-{first} (from", f"then galera-{second}")
+    result = notebook.run("09-kill").passed(f"galera-{first}, then galera-")
+    assert result.pictures
+    kills = [command for command in read_record(lab.runs[-1]).commands if command.text.startswith("docker kill")]
+    assert [(command.host, command.exit) for command in kills] == [(first, 0)]

@@ -10,7 +10,10 @@ from typing import Any
 
 import pytest
 
+from swarmbook.record.reader import read_record
+
 from .conftest import Lab, Running
+from .kernel import opened
 from .writer import ask
 
 pytestmark = pytest.mark.long
@@ -106,3 +109,17 @@ def test_the_notebook_plots_the_commits(lab: Lab) -> None:
         if event["event"] == "check"
     ]
     assert any(check["name"] == "commits acknowledged, and there" and check["ok"] for check in checks)
+    assert not any(command.text.startswith("docker kill") for command in read_record(folder).commands)
+
+
+def test_a_cell_of_the_notebook_kills_the_writer_and_is_recorded(lab: Lab) -> None:
+    lab.ensure_built()
+    lab.book("run", "--only", "20").expect(0)
+    first = writer(lab)
+    with opened(lab, "09_use_it.ipynb") as notebook:
+        for cell in ("09-parameters", "09-open", "09-kill"):
+            result = notebook.run(cell).passed()
+    result.passed(f"galera-{first}, then galera-")
+    kills = [command for command in read_record(lab.runs[-1]).commands if command.text.startswith("docker kill")]
+    assert [(command.host, command.exit) for command in kills] == [(first, 0)]
+    assert not tables(lab)
