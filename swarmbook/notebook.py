@@ -29,7 +29,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_files, home
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
-from swarmbook.params.names import adapt_examples
+from swarmbook.params.names import LAB_FILE, adapt_examples
 from swarmbook.params.reading import runbook_params
 from swarmbook.params.standalone import is_standalone, runs_folder_name
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values
@@ -223,11 +223,14 @@ def _show_parameters(notebook: Path, file: Path, params: Params, changed: Mappin
     line = f"Parameters: {shown} (cluster {params.cluster})"
     if changed:
         line += f"; changed in this notebook: {', '.join(f'{name} = {value!r}' for name, value in changed.items())}"
-    parts = [tag("div", line)]
-    plain = [line]
+    placeholder = f"In the commands on this page, PARAMS stands for {shown}."
+    parts = [tag("div", line), tag("div", placeholder)]
+    plain = [line, placeholder]
     if blocks := _adapted_commands(notebook, params, shown):
         title = f"The commands on this page, for the cluster {params.cluster}"
-        parts.append(tag("details", tag("summary", title), *(tag("pre", block) for block in blocks)))
+        # The commands of an exercise include its solutions.
+        unfolded = notebook.parent.name != "exercises"
+        parts.append(tag("details", tag("summary", title), *(tag("pre", block) for block in blocks), open=unfolded))
         plain += [f"{title}:", *blocks]
     display({"text/html": tag("div", *parts, style="opacity: 0.75"), "text/plain": "\n".join(plain)}, raw=True)
 
@@ -235,7 +238,7 @@ def _show_parameters(notebook: Path, file: Path, params: Params, changed: Mappin
 def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
     """Return the notebook's example commands, adapted to this cluster.
 
-    Commands that need no change are omitted.
+    Commands that are the same for the default lab are omitted.
     """
     if not notebook.is_file():
         return []
@@ -245,7 +248,7 @@ def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
         # The example commands are optional, so an unreadable notebook is not an error.
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
-    originals = _SHELL_BLOCK.findall(text)
+    originals = _SHELL_BLOCK.findall(adapt_examples(text, Params().model_dump(), LAB_FILE))
     adapted = _SHELL_BLOCK.findall(adapt_examples(text, params.model_dump(), file))
     return [new.rstrip() for old, new in zip(originals, adapted) if new != old]
 

@@ -8,13 +8,13 @@ from typing import Any
 
 from swarmbook.params.schema import Params
 
-#: The lab's parameter file, which the example commands in the notebooks name.
+#: The lab's parameter file. Example commands name this file or the placeholder PARAMS.
 LAB_FILE = "params/lab.yaml"
 _LAB_PARAMS = Params()
 #: A fenced code block or inline code.
 _MARKDOWN_CODE = re.compile(r"```.*?```|`[^`\n]+`", re.DOTALL)
 _LAB_NAMES = re.compile(
-    r"(?P<file>\bparams/lab\.yaml\b)"
+    r"(?P<file>\bparams/lab\.yaml\b|(?<=[a-z] )PARAMS\b(?!\.\.\.))"
     r"|(?P<all>\bsw1 sw2 sw3\b)"
     r"|(?P<node>(?<![A-Za-z0-9])sw[123](?![A-Za-z0-9]))"
     r"|(?P<cluster>(?<=[/=-])lab(?![A-Za-z0-9.]|-second-disk))"
@@ -25,7 +25,7 @@ _LAB_NAMES = re.compile(
 def adapt_examples(text: str, parameters: Mapping[str, Any], file: str) -> str:
     """Adapt the code examples in a notebook's Markdown to a cluster.
 
-    The lab's file, node, folder and service names are replaced.
+    The placeholder PARAMS and the lab's file, node, folder and service names are replaced.
 
     Args:
         parameters: The target cluster's parameters, by name.

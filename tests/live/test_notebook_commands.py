@@ -61,9 +61,10 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 
 def run_script(lab: Lab, script: str) -> Done:
-    """Run a script in the project directory and the virtual environment, with this lab's name substituted."""
+    """Run a script in the project directory and the virtual environment, with this lab's name and file substituted."""
     for words in ("clusters/lab", "backups/lab", "swarmbook-lab", "swarmbook.cluster=lab"):
         script = script.replace(words, words[: -len("lab")] + lab.name)
+    script = script.replace(" PARAMS", f" {lab.file()}")
     env = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     return lab.call(["bash", "-e", "-o", "pipefail", "-c", script], env=env)
 

@@ -136,7 +136,8 @@ class ParamsForm:
             self.path = self.target_file()
             self.cluster = chosen["cluster"]
             write_atomic(self.path, update_params_text(text, chosen))
-            self.status.value = f"✔ saved: {escape(self.path)}; {escape(set_active_params(self.root, self.path))}"
+            usage = set_active_params(self.root, self.path)
+            self.status.value = f"✔ saved: {escape(self.path)}; {escape(usage)}. Run all cells again to reload it."
 
 
 def _input_widget(name: str, value: Any) -> Any:
@@ -172,7 +173,7 @@ def _parse_field(name: str, entered: Any) -> Any:
     return entered
 
 
-@look(hosts=0)
+@look(hosts=0, sentence="In JupyterLab, the Save button of the form writes the parameter file.")
 def edit(book: Book) -> Table:
     """Show a form for the notebooks' parameter file. A headless run shows the values in ``params/CLUSTER.yaml``."""
     root = book.cluster.root
@@ -183,5 +184,8 @@ def edit(book: Book) -> Table:
     non_default = {name: value for name, value in params.model_dump().items() if value != fields[name].default}
     if is_interactive_kernel():
         display(ParamsForm(path, root).box)
+    if book.interactive:
+        # A table of the current values would contradict the form after the first save.
+        return Table([], [])
     rows = [[name, json.dumps(value), fields[name].description] for name, value in non_default.items()]
     return Table(["parameter", "value", "meaning"], rows)

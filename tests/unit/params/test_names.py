@@ -19,6 +19,11 @@ SHOP = {"cluster": "shop", "nodes": ["db-a", "db-b"], "mariadb_cluster_name": "o
     ("written", "expected"),
     [
         ("`swarmbook status params/lab.yaml`", "`swarmbook status params/prod.yaml`"),
+        ("`swarmbook status PARAMS --json`", "`swarmbook status params/prod.yaml --json`"),
+        (
+            "`PARAMS`, `echo $PARAMS`, `swarmbook batch PARAMS...`",
+            "`PARAMS`, `echo $PARAMS`, `swarmbook batch PARAMS...`",
+        ),
         ("`docker kill swarmbook-lab-sw3`", "`docker kill swarmbook-shop-db-b`"),
         ("`for node in sw1 sw2 sw3; do`", "`for node in db-a db-b; do`"),
         ("`-f name=galera_sw1`", "`-f name=orders_db-a`"),
@@ -43,7 +48,8 @@ def test_notebook_commands_contain_no_lab_names_after_they_are_adapted_to_a_clus
     for cell in json.loads(path.read_text("utf-8"))["cells"]:
         if cell["cell_type"] == "markdown":
             text = "".join(cell["source"])
-            assert adapt_examples(text, Params().model_dump(), LAB_FILE) == text
+            assert LAB_FILE not in text, "write PARAMS, because the reader may use another file"
+            assert adapt_examples(text, Params().model_dump(), LAB_FILE).replace(LAB_FILE, "PARAMS") == text
             for block in re.findall(r"```sh\n(.*?)```", adapt_examples(text, SHOP, "params/prod.yaml"), re.DOTALL):
                 left = re.findall(r"\S*(?:\bsw[123]\b|(?<![\w-])lab\b|galera_sw)\S*", block)
                 assert not [each for each in left if "lab-second-disk" not in each], block

@@ -139,3 +139,13 @@ def test_a_headless_run_shows_a_table_instead_of_the_form(home: Path) -> None:
     (home / "params" / "shop.yaml").write_text(FILE)
     result = edit(Book("00", Params(cluster="shop"), cluster=Cluster("shop")))
     assert ["wipe_disks", '["sw1", "sw2"]'] in [row[:2] for row in result.table.rows] and result.looked
+
+
+def test_an_interactive_notebook_shows_no_values_that_a_save_would_outdate(home: Path) -> None:
+    (home / "params").mkdir()
+    (home / "params" / "shop.yaml").write_text(FILE)
+    book = Book("00", Params(cluster="shop"), cluster=Cluster("shop"))
+    book.interactive = True
+    result = edit(book)
+    assert result.said and not result.table.rows
+    assert "shop" not in str(result._repr_mimebundle_())

@@ -64,8 +64,9 @@ def test_an_interactive_notebook_uses_the_active_parameter_file(
     set_active_params(root, root / "params" / "two.yaml")
     book = notebook.open_book("08", {**cell, "wait_timeout": 77})
     assert (book.params.cluster, book.params.nodes, book.params.wait_timeout) == ("two", ["db1", "db2"], 77)
-    heading, _, *commands = shown.pop().splitlines()
+    heading, placeholder, _, *commands = shown.pop().splitlines()
     assert "params/two.yaml" in heading and "wait_timeout = 77" in heading
+    assert "PARAMS" in placeholder and "params/two.yaml" in placeholder
     assert commands == [
         "swarmbook ssh db1 'docker ps --filter name=galera_db1'",
         "cat clusters/two/nodes",
