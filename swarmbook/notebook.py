@@ -50,8 +50,8 @@ _active_records: list[InteractiveRecord] = []
 def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[str, Any] | None = None) -> Book:
     """Open the book in a notebook or a script.
 
-    In an interactive notebook, any parameter that the parameters cell leaves at its default comes from the active
-    parameter file.
+    In an interactive notebook and under nbval, any parameter that the parameters cell leaves at its default comes from
+    the active parameter file.
 
     Example:
         >>> book = open_book("05", globals())  # doctest: +SKIP
@@ -89,7 +89,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         headless = RunFolder.of_this_process() is not None
         path = None if headless else _running_notebook_path(namespace)
         own = _user_notebook(phase, path, injected if headless else None)
-        file = _parameter_file(namespace) if interactive else None
+        file = _parameter_file(namespace) if interactive or (_is_nbval() and not headless) else None
         saved = None
         if file:
             saved = load_params(file, notebook=own.path if own else None)
@@ -189,10 +189,16 @@ def _add_import_path(own: UserNotebook | None) -> None:
 def _is_interactive(namespace: Mapping[str, Any]) -> bool:
     """Tell whether a notebook server or an editor started this kernel.
 
-    Only such a kernel reads the active parameter file. ``swarmbook run`` and papermill inject all parameters.
+    Such a kernel reads the active parameter file. ``swarmbook run`` and papermill inject all parameters.
     """
     named = "JPY_SESSION_NAME" in os.environ or "__vsc_ipynb_file__" in namespace
     return named and RunFolder.of_this_process() is None
+
+
+def _is_nbval() -> bool:
+    """Tell whether nbval started this kernel. nbval injects no parameters, so the active parameter file applies."""
+    # pytest exports the ID of the current test, and nbval names its tests "Cell 0", "Cell 1" and so on.
+    return re.search(r"::Cell \d+ ", os.environ.get("PYTEST_CURRENT_TEST", "")) is not None
 
 
 def _parameter_file(namespace: Mapping[str, Any]) -> Path | None:

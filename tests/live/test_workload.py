@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import signal
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -123,3 +124,9 @@ def test_a_cell_of_the_notebook_kills_the_writer_and_is_recorded(lab: Lab) -> No
     kills = [command for command in read_record(lab.runs[-1]).commands if command.text.startswith("docker kill")]
     assert [(command.host, command.exit) for command in kills] == [(first, 0)]
     assert not tables(lab)
+
+
+def test_nbval_checks_the_lab_that_the_environment_names(lab: Lab) -> None:
+    lab.ensure_built()
+    command = [sys.executable, "-m", "pytest", "-c", "/dev/null", "-p", "no:cacheprovider", "--nbval-lax"]
+    lab.call([*command, "notebooks/08_verify_galera.ipynb"], env={"SWARMBOOK_PARAMS": lab.file()}).expect(0)
