@@ -29,7 +29,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_files, home
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
-from swarmbook.params.names import adapt_examples
+from swarmbook.params.names import LAB_FILE, adapt_examples
 from swarmbook.params.reading import runbook_params
 from swarmbook.params.standalone import is_standalone, runs_folder_name
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values
@@ -50,8 +50,8 @@ _active_records: list[InteractiveRecord] = []
 def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[str, Any] | None = None) -> Book:
     """Open the book in a notebook or a script.
 
-    In an interactive notebook, any parameter that the parameters cell leaves at its default comes from the active
-    parameter file.
+    In an interactive notebook and under nbval, any parameter that the parameters cell leaves at its default comes from
+    the active parameter file.
 
     Example:
         >>> book = open_book("05", globals())  # doctest: +SKIP
@@ -89,7 +89,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         headless = RunFolder.of_this_process() is not None
         path = None if headless else _running_notebook_path(namespace)
         own = _user_notebook(phase, path, injected if headless else None)
-        file = _parameter_file(namespace) if interactive else None
+        file = _parameter_file(namespace) if interactive or (_is_nbval() and not headless) else None
         saved = None
         if file:
             saved = load_params(file, notebook=own.path if own else None)
@@ -189,10 +189,16 @@ def _add_import_path(own: UserNotebook | None) -> None:
 def _is_interactive(namespace: Mapping[str, Any]) -> bool:
     """Tell whether a notebook server or an editor started this kernel.
 
-    Only such a kernel reads the active parameter file. ``swarmbook run`` and papermill inject all parameters.
+    Such a kernel reads the active parameter file. ``swarmbook run`` and papermill inject all parameters.
     """
     named = "JPY_SESSION_NAME" in os.environ or "__vsc_ipynb_file__" in namespace
     return named and RunFolder.of_this_process() is None
+
+
+def _is_nbval() -> bool:
+    """Tell whether nbval started this kernel. nbval injects no parameters, so the active parameter file applies."""
+    # pytest exports the ID of the current test, and nbval names its tests "Cell 0", "Cell 1" and so on.
+    return re.search(r"::Cell \d+ ", os.environ.get("PYTEST_CURRENT_TEST", "")) is not None
 
 
 def _parameter_file(namespace: Mapping[str, Any]) -> Path | None:
@@ -223,11 +229,14 @@ def _show_parameters(notebook: Path, file: Path, params: Params, changed: Mappin
     line = f"Parameters: {shown} (cluster {params.cluster})"
     if changed:
         line += f"; changed in this notebook: {', '.join(f'{name} = {value!r}' for name, value in changed.items())}"
-    parts = [tag("div", line)]
-    plain = [line]
+    placeholder = f"In the commands on this page, PARAMS stands for {shown}."
+    parts = [tag("div", line), tag("div", placeholder)]
+    plain = [line, placeholder]
     if blocks := _adapted_commands(notebook, params, shown):
         title = f"The commands on this page, for the cluster {params.cluster}"
-        parts.append(tag("details", tag("summary", title), *(tag("pre", block) for block in blocks)))
+        # The commands of an exercise include its solutions.
+        unfolded = notebook.parent.name != "exercises"
+        parts.append(tag("details", tag("summary", title), *(tag("pre", block) for block in blocks), open=unfolded))
         plain += [f"{title}:", *blocks]
     display({"text/html": tag("div", *parts, style="opacity: 0.75"), "text/plain": "\n".join(plain)}, raw=True)
 
@@ -235,7 +244,7 @@ def _show_parameters(notebook: Path, file: Path, params: Params, changed: Mappin
 def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
     """Return the notebook's example commands, adapted to this cluster.
 
-    Commands that need no change are omitted.
+    Commands that are the same for the default lab are omitted.
     """
     if not notebook.is_file():
         return []
@@ -245,7 +254,7 @@ def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
         # The example commands are optional, so an unreadable notebook is not an error.
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
-    originals = _SHELL_BLOCK.findall(text)
+    originals = _SHELL_BLOCK.findall(adapt_examples(text, Params().model_dump(), LAB_FILE))
     adapted = _SHELL_BLOCK.findall(adapt_examples(text, params.model_dump(), file))
     return [new.rstrip() for old, new in zip(originals, adapted) if new != old]
 

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import json
 import signal
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from swarmbook.record.reader import read_record
+
 from .conftest import Lab, Running
+from .kernel import opened
 from .writer import ask
 
 pytestmark = pytest.mark.long
@@ -106,3 +110,23 @@ def test_the_notebook_plots_the_commits(lab: Lab) -> None:
         if event["event"] == "check"
     ]
     assert any(check["name"] == "commits acknowledged, and there" and check["ok"] for check in checks)
+    assert not any(command.text.startswith("docker kill") for command in read_record(folder).commands)
+
+
+def test_a_cell_of_the_notebook_kills_the_writer_and_is_recorded(lab: Lab) -> None:
+    lab.ensure_built()
+    lab.book("run", "--only", "20").expect(0)
+    first = writer(lab)
+    with opened(lab, "09_use_it.ipynb") as notebook:
+        for cell in ("09-parameters", "09-open", "09-kill"):
+            result = notebook.run(cell).passed()
+    result.passed(f"galera-{first}, then galera-")
+    kills = [command for command in read_record(lab.runs[-1]).commands if command.text.startswith("docker kill")]
+    assert [(command.host, command.exit) for command in kills] == [(first, 0)]
+    assert not tables(lab)
+
+
+def test_nbval_checks_the_lab_that_the_environment_names(lab: Lab) -> None:
+    lab.ensure_built()
+    command = [sys.executable, "-m", "pytest", "-c", "/dev/null", "-p", "no:cacheprovider", "--nbval-lax"]
+    lab.call([*command, "notebooks/08_verify_galera.ipynb"], env={"SWARMBOOK_PARAMS": lab.file()}).expect(0)
