@@ -25,8 +25,6 @@ from swarmbook.record.report import report_html
 from tests.unit.source import nodes_of
 
 WALL = Check("sw1", "wall", "stands", "not there", False)
-#: The titles for which ``phases/start`` still passes the ID.
-WRITTEN_AS_IDS = {"project directory", "{count} required", "not installed; run: apt-get install openssh-client"}
 
 
 def id_of_calls(root: Path) -> list[tuple[str, set[str | None]]]:
@@ -42,7 +40,7 @@ def id_of_calls(root: Path) -> list[tuple[str, set[str | None]]]:
 
 def test_the_source_uses_exactly_the_listed_titles(root: Path) -> None:
     listed = {title for section in titles().values() for title in section.values()}
-    assert {title for title, _ in id_of_calls(root)} == listed - WRITTEN_AS_IDS
+    assert {title for title, _ in id_of_calls(root)} == listed
 
 
 def test_every_call_fills_the_placeholders_of_its_title(root: Path) -> None:
