@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError
@@ -347,7 +347,7 @@ class Book:
         # Trust the command to be read-only if a step runs it in observe(), just as a probe is trusted.
         with self._with_flag("_command_trusted"):
             outputs = self.fleet.each(
-                lambda host: host.run(main_command(Script(command)), check=check, flow=flow, root=root), names
+                lambda host: host.run(main_command(cast("Script", command)), check=check, flow=flow, root=root), names
             )
         rows = [
             (name, out.exit, mask(out.stdout.rstrip("\n")), mask(out.stderr.rstrip("\n")))

@@ -321,7 +321,7 @@ class Host:
         root: bool | None = None,
     ) -> Output:
         started = time.monotonic()
-        command = Script(request.text)
+        command = request.text
         channel = None
         output: Output | None = None
         request.exit = UNKNOWN_EXIT

@@ -60,7 +60,7 @@ def lab(make_lab, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def entries(lab):
-    events = (json.loads(line) for run in lab.runs() for line in (run / "ledger.jsonl").read_text().splitlines())
+    events = (json.loads(line) for run in lab.runs for line in (run / "ledger.jsonl").read_text().splitlines())
     return [{"via": "shell", "count": 1} | event for event in events if event["event"] == "command"]
 
 
@@ -142,5 +142,5 @@ def test_the_records_hold_no_password_and_no_row(lab):
     hashed = lab.machine("sw1").sh(f"""{member} "SELECT authentication_string FROM mysql.user WHERE User = 'app'\"""")
     assert len(hashed) > 30
     assert search([PASSWORD, hashed], files_below(lab.home / "runs")) == set()
-    commands = [line for run in lab.runs() for line in (run / "ledger.jsonl").open() if '"event":"command"' in line]
+    commands = [line for run in lab.runs for line in (run / "ledger.jsonl").open() if '"event":"command"' in line]
     assert [line for line in commands if ROW in line] == []
