@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -39,6 +40,10 @@ _LOCAL_TIMEOUT_S = 600
 #: is used.
 _NEWEST_API = (1, 51)
 _MAX_MESSAGE_LENGTH = 4000
+#: The requests that a step's transcript shows.
+_MAIN_COMMAND = re.compile(
+    r"docker ((secret|config|network) create|swarm (join|update|unlock)(?!-)|load|build|create --name|kill)[^<\n]*"
+)
 
 
 def no_leader_error(manager: str, output: str, code: Code | None = None) -> WorldError:
@@ -81,8 +86,8 @@ class Engine:
         """Record a request as the equivalent stock command, and translate the SDK's errors."""
         host = "here" if self.name == _LOCAL_ENGINE_NAME else self.name
         request = Request(host, command, Via.DOCKER, read_only=read_only, quiet=True)
-        if not read_only:
-            request.excerpts = [Excerpt(command.partition("\n")[0])]
+        if main := _MAIN_COMMAND.match(command):
+            request.excerpts = [Excerpt(main[0].strip())]
         with self._transcript.sending(request) if self._transcript else contextlib.nullcontext():
             try:
                 with self._translated_errors(command.partition("\n")[0]):
@@ -220,18 +225,20 @@ class Engine:
     def swarm_nodes(self) -> list[SwarmNode]:
         """List the nodes of the engine's swarm."""
         with self.query("docker node ls") as request:
-            request.excerpts = [Excerpt(request.text)]
             data = self.client.api.nodes()
-        with understood(self.name):
-            return [SwarmNode.from_json(entry) for entry in data]
+            with understood(self.name):
+                nodes = [SwarmNode.from_json(entry) for entry in data]
+            listing = sorted(f"{node.hostname}  {node.state}  {node.availability}  {node.manager}" for node in nodes)
+            request.excerpts = [Excerpt(request.text, "\n".join(listing))]
+        return nodes
 
     def stack_services(self, stack: str) -> dict[str, Service]:
         """Return a stack's services, by name without the stack prefix."""
         with self.query(f"docker stack services {stack}") as request:
-            request.excerpts = [Excerpt(request.text)]
             data = self.client.api.services(filters={"label": f"com.docker.stack.namespace={stack}"})
-        with understood(self.name):
-            services = [Service.from_json(entry) for entry in data]
+            with understood(self.name):
+                services = [Service.from_json(entry) for entry in data]
+            request.excerpts = [Excerpt(request.text, " ".join(sorted(service.name for service in services)))]
         return {service.name.removeprefix(f"{stack}_"): service for service in services}
 
     def tasks(self, stack: str) -> list[Task]:

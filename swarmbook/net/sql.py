@@ -19,6 +19,9 @@ _SESSION_STATEMENT = re.compile(
     r"\s*(USE|BEGIN\s*$|START|COMMIT|ROLLBACK|SET\s+(?!PASSWORD|STATEMENT|DEFAULT)(?!.*\bGLOBAL\b))", re.I | re.S
 )
 _QUERY = re.compile(r"[\s(]*(SELECT|SHOW|DESCRIBE|EXPLAIN|CHECKSUM)\b", re.I)
+_SETTINGS_PREFIX = re.compile(r"^SET STATEMENT .*? FOR ", re.S)
+#: swarmbook sends some statements in hexadecimal.
+_ENCODED_STATEMENT = re.compile(r"^(?:EXECUTE IMMEDIATE|PREPARE) [^']*?\bx'((?:[0-9a-f]{2}){1,8000})")
 #: A statement is recorded from its beginning, so a large one need not be decoded.
 _MAX_DECODED_BYTES = 16_000
 _MAX_SHOWN_ROWS = 10
@@ -43,12 +46,14 @@ class Recording:
     Args:
         host: The node on which the server runs, or ``here`` for a server outside the cluster.
         server: Names the server if it is not the node's member.
+        is_temporary: The server only tries statements, so a step's transcript leaves them out.
     """
 
     transcript: Transcript
     host: str
     content: Content
     server: str = ""
+    is_temporary: bool = False
 
     def request(self, statement: str) -> Request:
         """Describe a statement for the transcript."""
@@ -56,7 +61,12 @@ class Recording:
         text = without_literals(statement) if is_data else without_credentials(statement)
         is_session_statement = bool(_SESSION_STATEMENT.match(text))
         read_only = is_session_statement or bool(_QUERY.match(text))
+        shown = _SETTINGS_PREFIX.sub("", text)
+        if is_data and (encoded := _ENCODED_STATEMENT.search(statement)):
+            shown = without_literals(bytes.fromhex(encoded[1]).decode(errors="replace"))
+            text += f"   -- {shown}"
         if self.server:
+            shown += f"   -- on {self.server}"
             text += f"   -- on {self.server}"
         if self.content is Content.WRITTEN:
             # A user's SELECT can call a function that writes.
@@ -64,8 +74,9 @@ class Recording:
         request = Request(self.host, text, Via.SQL, read_only=read_only, quiet=True)
         if is_data:
             request.group = without_names(text)
-        if not is_session_statement and not (is_data and read_only):
-            request.excerpts = [Excerpt(text)]
+        is_routine = is_data and (read_only or self.is_temporary)
+        if not (is_session_statement or is_routine):
+            request.excerpts = [Excerpt(shown)]
         return request
 
 

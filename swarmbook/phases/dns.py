@@ -73,7 +73,8 @@ def _query_in_containers(book: Book) -> dict[str, list[str]]:
         image=deployed_image(book, "consul"),
         script=_LOOKUP_SCRIPT,
     )
-    return book.fleet.each(lambda host: host.run(main_command(command), check=False).stdout.splitlines())
+    shown = main_command(command, has_safe_output=True)
+    return book.fleet.each(lambda host: host.run(shown, check=False).stdout.splitlines())
 
 
 # An alias for notebooks from earlier releases.

@@ -11,6 +11,7 @@ from swarmbook.model.command import UNKNOWN_EXIT, Command, Excerpt, Via
 
 _MAX_LINES = 12
 _MAX_TEXT_LENGTH = 260
+_MAX_OUTPUT_LENGTH = 120
 #: Commands count as similar if they begin with this many equal words.
 _SIMILAR_WORDS = 3
 _MAX_SIMILAR = 2
@@ -43,15 +44,19 @@ class Line:
         return notes
 
     def output_lines(self) -> list[str]:
-        """List the output. If it differs between the hosts, each line begins with its hosts."""
+        """List the output. If it differs between the hosts, each host gets one line."""
         hosts_by_output: dict[str, list[str]] = {}
         for host, output in sorted(self.outputs.items()):
             hosts_by_output.setdefault(output, []).append(host)
         if len(hosts_by_output) == 1:
             return next(iter(hosts_by_output)).splitlines()
         first = list(hosts_by_output.items())[:_MAX_OUTPUTS]
-        lines = [f"{format_hosts(hosts)}: {line}" for output, hosts in first for line in output.splitlines()]
+        lines = [f"{format_hosts(hosts)}: {_on_one_line(output)}" for output, hosts in first if output]
         return [*lines, "..."] if len(hosts_by_output) > _MAX_OUTPUTS else lines
+
+
+def _on_one_line(output: str) -> str:
+    return truncate("; ".join(output.splitlines()), _MAX_OUTPUT_LENGTH)
 
 
 def _outcome(command: Command, excerpt: Excerpt) -> str:

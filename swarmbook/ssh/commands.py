@@ -24,6 +24,8 @@ _MAIN_COMMAND = re.compile(
     r"(docker (swarm|stack|node|network|volume|secret|config|service) (?!ls|inspect|ps)|docker (restart|stop|kill) "
     r"|systemctl (enable|disable|start|stop|restart) |nft -f |mount |[pv][vg]create )[^\n;&|]*"
 )
+#: These Docker commands print only names, IDs and progress.
+_SAFE_OUTPUT = re.compile(r"docker (stack|node|network|volume|secret|config|service) (deploy|create|update|rm) ")
 
 
 class Script(str):
@@ -31,6 +33,8 @@ class Script(str):
 
     #: The commands in this script that a step's transcript shows: see :func:`main_command`.
     main_commands: tuple[str, ...] = ()
+    #: Whether the record may keep the script's output.
+    has_safe_output = False
 
 
 def _composed(text: str, parts: Iterable[object]) -> Script:
@@ -39,13 +43,14 @@ def _composed(text: str, parts: Iterable[object]) -> Script:
     return script
 
 
-def main_command(script: Script, part: str = "") -> Script:
+def main_command(script: Script, part: str = "", *, has_safe_output: bool = False) -> Script:
     """Mark a command that matters to a reader. A script that contains the result shows that command in transcripts.
 
     ``part`` selects a part of the script instead, such as the SQL that it sends.
     """
     marked = Script(script)
     marked.main_commands = (part or str(script),)
+    marked.has_safe_output = has_safe_output
     return marked
 
 
@@ -72,7 +77,7 @@ def sh(template: str, /, **values: object) -> Script:
         lambda match: _require_script(values[match[2]]) if match[1] else _quote(values[match[2]]), template
     )
     if _MAIN_COMMAND.fullmatch(text):
-        return main_command(Script(text))
+        return main_command(Script(text), has_safe_output=bool(_SAFE_OUTPUT.match(text)))
     return _composed(text, (values[name] for is_code, name in _PLACEHOLDER.findall(template) if is_code))
 
 

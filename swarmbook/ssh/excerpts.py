@@ -12,8 +12,6 @@ from swarmbook.ssh.probe import Facts
 
 _REDIRECTION = re.compile(r" (2?>\s?/dev/null|2>&1)")
 _MAX_JSON_LENGTH = 200
-#: These Docker commands print only names, IDs and progress.
-_SAFE_OUTPUT = re.compile(r"docker (stack|node|network|volume|secret|config|service) (deploy|create|update|rm) ")
 
 
 def _without_redirections(command: str) -> str:
@@ -21,9 +19,9 @@ def _without_redirections(command: str) -> str:
 
 
 def command_excerpts(script: str, output: str) -> list[Excerpt]:
-    """Return a script's main commands. The output is kept only if the script is one command with a safe output."""
+    """Return a script's main commands. The output is kept only if it is known to be safe."""
     commands = getattr(script, "main_commands", ())
-    has_safe_output = commands == (script,) and _SAFE_OUTPUT.match(script)
+    has_safe_output = getattr(script, "has_safe_output", False)
     return [Excerpt(_without_redirections(command), output if has_safe_output else "") for command in commands]
 
 

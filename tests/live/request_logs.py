@@ -14,7 +14,7 @@ _EVENTS_FILE = "/root/docker-events"
 _CONTROL_HOST_USERS = ("root", "swarmbook")
 _LOG_ENTRY = re.compile(r"^(?:\d{6} +[\d:]+|\t)\t *(\d+) (\w[\w ]*)\t", re.M)
 _CHANGE = re.compile(
-    r"\s*(CREATE|ALTER|DROP|RENAME|TRUNCATE|INSERT|REPLACE|UPDATE|DELETE|GRANT|REVOKE|KILL|SET GLOBAL)\b"
+    r"\s*(CREATE|ALTER|DROP|RENAME|TRUNCATE|INSERT|REPLACE|UPDATE|DELETE|GRANT|REVOKE|KILL|EXECUTE|SET (GLOBAL|STATEMENT))\b"
 )
 _CONSUL_REQUEST = re.compile(r'Request finished: method=(\w+) url="?/v1/([^?" ]+)\S* from=([\d.]+)')
 

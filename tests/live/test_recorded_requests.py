@@ -67,8 +67,12 @@ def entries(lab):
 def test_the_records_hold_the_statements_in_the_general_logs(lab, entries):
     logged = [statement for node in NODES for statement in request_logs.statements(lab.machine(node), node)]
     changes = Counter((statement.node, words_of(statement.text)) for statement in logged if statement.is_change)
-    assert {"CREATE", "GRANT", "INSERT", "UPDATE", "ALTER", "DROP"} <= {words.split()[0] for _, words in changes}
-    on_members = [entry for entry in entries if entry["via"] == "sql" and not re.search("(^|   )-- ", entry["text"])]
+    assert {"CREATE", "GRANT", "INSERT", "ALTER", "DROP", "EXECUTE", "SET"} <= {
+        words.split()[0] for _, words in changes
+    }
+    on_members = [
+        entry for entry in entries if entry["via"] == "sql" and not re.search("^-- |   -- on ", entry["text"])
+    ]
     recorded = Counter()
     for entry in on_members:
         recorded[entry["host"], words_of(entry["text"])] += entry["count"]

@@ -117,7 +117,9 @@ def connect_through_pipe(
     host: Host, command: Sequence[str], name: str, timeout_s: float, user: str = "root", *, is_member: bool = False
 ) -> Iterator[Server]:
     """Log in to a server through ``command``, which runs on the node and relays stdin and stdout to the Unix socket."""
-    recording = Recording(host.transcript, host.name, Content.USER_DATA, "" if is_member else name)
+    recording = Recording(
+        host.transcript, host.name, Content.USER_DATA, "" if is_member else name, is_temporary=not is_member
+    )
     with host.stream(*command, is_relay=is_member) as stream:
         with Server(None, name).errors():
             connection = connect_through_stream(stream, recording, timeout_s, user=user)

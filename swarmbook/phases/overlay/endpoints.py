@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
@@ -79,11 +80,15 @@ def ping_probe(source: OverlayEndpoint, others: Mapping[str, str], mtu: int | No
 
     It uses the node's ping program, or the container's if the node has none. See :func:`ping_script` for ``mtu``.
     """
+    pings = ping_script(others, mtu)
     command = sh(
         """if command -v nsenter && command -v ping; then run="nsenter --net --target @{pid}"; else run="docker exec @{container}"; fi >/dev/null
 $run sh -c @{pings} | as came""",
         pid=source.pid,
         container=source.container,
-        pings=ping_script(others, mtu),
+        pings=pings,
     )
-    return Probe(command, lambda facts: parse_ping_replies(facts["came"], others), shown={"came": ""})
+    # Show one of the pings. The first is small, and the second has the full size.
+    samples = re.findall(r"ping -q [^>]+", pings)[:2]
+    shown = {"came": samples[-1]} if samples else {}
+    return Probe(command, lambda facts: parse_ping_replies(facts["came"], others), shown=shown)
