@@ -274,6 +274,12 @@ def test_altering_another_accounts_view_makes_it_the_applications(lab):
     assert everywhere(lab, query).split() == ["2", "app@%", "INVOKER"]
 
 
+def test_a_prepared_view_keeps_its_definer_in_every_execution(lab):
+    prepare = "PREPARE again FROM 'CREATE VIEW IF NOT EXISTS repeated AS SELECT 1'"
+    assert not app(lab, prepare, "EXECUTE again", "DROP VIEW repeated", "EXECUTE again")
+    assert everywhere(lab, "SELECT DEFINER FROM information_schema.VIEWS WHERE TABLE_NAME = 'repeated'") == "app@%"
+
+
 def test_settings_that_only_the_writer_has_reach_the_other_members(lab):
     node = writer(lab)
     root(lab, node, "SET GLOBAL time_zone = '+08:00', GLOBAL innodb_strict_mode = OFF")

@@ -59,6 +59,7 @@ static token correct_events(const change *c)
   if (!stream) return events;
   write_time_zone(stream, c->thd);
   write_microseconds(stream, c->thd);
+  if (IS_ANY(c->replicated.object, "VIEW", "PROCEDURE", "FUNCTION")) write_account(stream, c->thd);
   time_size = ftell(stream);
   write_collations(stream, c->thd);
   status_size = ftell(stream);

@@ -11,6 +11,7 @@ const void *value_address(void *variable, MYSQL_THD thd, enum enum_var_type scop
   __asm__("_ZNK7sys_var9value_ptrEP3THD13enum_var_typePK25st_mysql_const_lex_string");
 long long integer_value(void *variable, bool *is_null, MYSQL_THD thd, enum enum_var_type scope, const MYSQL_CONST_LEX_STRING *base)
   __asm__("_ZN7sys_var7val_intEPbP3THD13enum_var_typePK25st_mysql_const_lex_string");
+const char *thd_priv_user(MYSQL_THD thd, size_t *length), *thd_priv_host(MYSQL_THD thd, size_t *length);
 MYSQL_TIME statement_time(MYSQL_THD thd) __asm__("_ZN3THD16query_start_TIMEEv");
 
 /* The value of character_set_collations. A character set and a collation both begin with their ID. */
@@ -87,6 +88,14 @@ static inline void write_microseconds(FILE *stream, MYSQL_THD thd)
 {
   fputc(Q_MICROSECONDS, stream);
   write_integer(stream, statement_time(thd).second_part, 3);
+}
+
+/* The server adds the account only to the first execution of a prepared statement. An applier would use an empty definer. */
+static inline void write_account(FILE *stream, MYSQL_THD thd)
+{
+  size_t user_length, host_length;
+  const char *user = thd_priv_user(thd, &user_length), *host = thd_priv_host(thd, &host_length);
+  if (user_length) fprintf(stream, "%c%c%s%c%s", Q_INVOKER, (int) user_length, user, (int) host_length, host);
 }
 
 /* This variable must be the last, because MariaDB 10.11 does not know it, and stops reading there. */

@@ -14,7 +14,7 @@ uint32_t my_checksum(uint32_t crc, const void *data, size_t length);
 enum { TYPE_OFFSET = 4, SIZE_OFFSET = 9, HEADER_SIZE = 19, DATABASE_SIZE_OFFSET = 27, STATUS_SIZE_OFFSET = 30, STATUS_OFFSET = 32 };
 enum { QUERY_EVENT = 2, FORMAT_DESCRIPTION_EVENT = 15, CHECKSUM_SIZE = 4 };
 /* The codes of status variables. */
-enum { Q_TIME_ZONE = 5, Q_MICROSECONDS = 128, Q_CHARACTER_SET_COLLATIONS = 131 };
+enum { Q_TIME_ZONE = 5, Q_INVOKER = 11, Q_MICROSECONDS = 128, Q_CHARACTER_SET_COLLATIONS = 131 };
 
 typedef struct
 {
