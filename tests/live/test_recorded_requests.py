@@ -135,16 +135,15 @@ def test_the_records_hold_the_changes_in_dockers_events(lab, entries):
             for kind, action, _, details in request_logs.docker_events(lab.machine(node))
             if (kind, action) == ("container", "create") and "com.docker.swarm.task.id" not in details
         ]
-        assert containers
-        # A script may have several calls, of which only some run.
-        assert len(containers) <= count(r"docker (run|create) ", node)
+        # The plan that precedes a run tries the statements on a temporary server too.
+        for_plans = [details for details in containers if details["name"].startswith("swarmbook-scratch")][:1]
+        assert len(containers) - len(for_plans) == count(r"docker (run|create) ", node) > 0
 
 
-def test_the_records_hold_no_password_and_no_row(lab):
+def test_the_records_hold_no_password_and_no_row(lab, entries):
     member = "docker exec $(docker ps -qf name=galera_sw1) mariadb -N -e"
     assert lab.machine("sw1").sh(f"{member} 'SELECT name FROM app.people'") == ROW
     hashed = lab.machine("sw1").sh(f"""{member} "SELECT authentication_string FROM mysql.user WHERE User = 'app'\"""")
     assert len(hashed) > 30
     assert search([PASSWORD, hashed], files_below(lab.home / "runs")) == set()
-    commands = [line for run in lab.runs for line in (run / "ledger.jsonl").open() if '"event":"command"' in line]
-    assert [line for line in commands if ROW in line] == []
+    assert [entry for entry in entries if ROW in json.dumps(entry)] == []
