@@ -13,8 +13,6 @@ _COMMANDS = {
     r"PUT acl/(policy|token)": r"consul acl \1 create",
     r"PUT acl/(policy|token)/(.+)": r"consul acl \1 update -id \2",
     r"DELETE acl/(policy|token)/(.+)": r"consul acl \1 delete -id \2",
-    r"GET acl/policies": "consul acl policy list",
-    r"GET acl/tokens": "consul acl token list",
     r"GET agent/members": "consul members",
     r"GET catalog/(nodes|services)": r"consul catalog \1",
     r"GET operator/raft/configuration": "consul operator raft list-peers",
