@@ -74,10 +74,14 @@ class Catalog:
         return has_work
 
     def _children_of(self, paths: set[str]) -> set[str]:
-        tables = {self._contents[path].table for path in paths if path in self._contents} - {""}
-        if not tables:
+        """Return the tables whose foreign keys may have changed with these files."""
+        if not paths:
             return set()
-        return {path for path, contents in self._contents.items() if not tables.isdisjoint(contents.parents)}
+        unchanged = {contents.table for path, contents in self._contents.items() if path not in paths}
+        changed = {self._contents[path].table for path in paths if path in self._contents}
+        # A table that was read during a RENAME can name a parent that has existed only for a moment.
+        stable = unchanged - changed
+        return {path for path, contents in self._contents.items() if not contents.parents <= stable}
 
     def _store(self, path: str, contents: FileContents) -> None:
         before = self._contents.pop(path, FileContents()).digests

@@ -51,7 +51,11 @@ def start_logging(machine):
 
 def statements(machine, node):
     """Return the statements that the control host's accounts have sent to a node's member."""
-    _, *fields = _LOG_ENTRY.split(machine.sh(f"cat {_VOLUME}/{GENERAL_LOG}"))
+    log = machine.sh(f"cat {_VOLUME}/{GENERAL_LOG}")
+    # The bootstrap sends its own statements as root, and then restarts the server.
+    if (bootstrap := log.find("DROP DATABASE IF EXISTS test")) >= 0:
+        log = log[log.index("mariadbd, Version: ", bootstrap) :]
+    _, *fields = _LOG_ENTRY.split(log)
     users = {}
     sent = []
     for connection, command, text in zip(fields[::3], fields[1::3], fields[2::3]):

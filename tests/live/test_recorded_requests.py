@@ -82,7 +82,7 @@ def test_the_records_hold_the_statements_in_the_general_logs(lab, entries):
         for node, words in changes - recorded
         if not any(host == node and words in script for host, script in scripts)
     ]
-    assert missing == []
+    assert not missing, "\n".join(map(str, missing))
     assert recorded - Counter((statement.node, words_of(statement.text)) for statement in logged) == {}
 
 
