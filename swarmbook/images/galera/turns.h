@@ -4,6 +4,8 @@
   The schema change may be waiting for those locks. The session would then wait for its place in the order, where it cannot be
   aborted, and all commits would stop for good. This concerns sessions with LOCK TABLES, and other schema changes: CREATE VIEW takes
   its locks first. Such a session waits here instead, until the change has ended or the session is killed.
+  It also waits for a transaction that is being replayed after an abort, and may need those locks again. The server does that for a
+  commit, but not for a schema change.
 */
 #pragma once
 #include <pthread.h>
@@ -12,6 +14,7 @@
 
 #define KILL_CHECK_INTERVAL_NS 20000000
 
+extern volatile int wsrep_replaying; /* the number of transactions that await or run their replay */
 enum thd_kill_levels thd_kill_level(const MYSQL_THD thd);
 
 static pthread_mutex_t turn_mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -23,7 +26,7 @@ static __thread int has_turn;
 static inline int take_turn(MYSQL_THD thd)
 {
   pthread_mutex_lock(&turn_mutex);
-  while (is_turn_taken && !thd_kill_level(thd))
+  while ((is_turn_taken || wsrep_replaying) && !thd_kill_level(thd))
   {
     struct timespec next;
     clock_gettime(CLOCK_REALTIME, &next);
@@ -32,8 +35,8 @@ static inline int take_turn(MYSQL_THD thd)
     next.tv_nsec %= 1000000000;
     pthread_cond_timedwait(&turn_ended, &turn_mutex, &next);
   }
-  has_turn = !is_turn_taken;
-  is_turn_taken = 1;
+  has_turn = !is_turn_taken && !thd_kill_level(thd);
+  is_turn_taken |= has_turn;
   pthread_mutex_unlock(&turn_mutex);
   return has_turn;
 }
