@@ -224,6 +224,7 @@ WITHIN = {
     "swarmbook.components.consul.container": "the transport of consul.api, which converts its exceptions",
     "swarmbook.net.http": "called by the adapters",
     "swarmbook.net.tls": "called by the adapters",
+    "swarmbook.net.sql": "its callers convert the driver's exceptions",
     "swarmbook.state.cluster": "a lock on a file",
     "swarmbook.cli.sql": "prints an SQL error",
     "swarmbook.components.galera.client": "called by cli.sql",
@@ -402,7 +403,7 @@ def _trials() -> Iterator[tuple[str, Trial]]:
     def engine(error: Exception, *_: Any) -> Engine:
         return Engine(Broken(error), "sw1")
 
-    for method in _methods(Engine, "request", "close"):
+    for method in _methods(Engine, "request", "query", "recording_to", "close"):
         yield f"Engine.{method}", of(engine, method)
     for method in _methods(Containers):
         yield f"Containers.{method}", of(lambda *given: Containers(engine(*given)), method)
