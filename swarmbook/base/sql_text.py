@@ -16,21 +16,25 @@ _MAX_LENGTH = 3000
 _CUT = "..."
 _NAME = r"`(?:[^`]|``)*`"
 _STRING = r"""(?:'(?:[^'\\]|''|\\[^'])*'(?!')|"(?:[^"\\]|""|\\[^"])*"(?!"))"""
-_TYPE = r"\b(?:\w*CHAR|\w*BINARY|\w*INT|DECIMAL|NUMERIC|FLOAT|DOUBLE|BIT|DATETIME|TIME|TIMESTAMP|VECTOR)\([\d, ]{1,9}\)"
+_TYPE = r"\b(?:N?(?:VAR)?CHAR|(?:VAR)?BINARY|(?:TINY|SMALL|MEDIUM|BIG)?INT|DECIMAL|NUMERIC|FLOAT|DOUBLE|BIT|DATETIME|TIME|TIMESTAMP|VECTOR)\([\d, ]{1,9}\)"
 _TOKEN = re.compile(
     rf"(?P<account>(?:{_NAME}|'[\w.$-]*')@(?:{_NAME}|'[\w.:/%-]*'))"
-    rf"|(?P<kept>{_NAME}|{_TYPE}|/\*M?!\d*)"
+    rf"|(?P<kept>{_NAME}|/\*M?!\d*)|(?P<type>{_TYPE})"
     rf"|(?P<string>{_STRING}|\b0[xb]\w+)"
     r"|(?P<comment>(?:--(?=\s)|\#)[^\n]*|/\*.*?\*/)"
     r"""|(?P<unclear>['"`]|/\*)"""
     r"|(?P<number>(?<![\w$])\d+(?:\.\d*)?(?:e[-+]?\d+)?(?![\w$]))",
     re.I | re.S,
 )
-_CREDENTIAL_WORDS = re.compile(r"IDENTIFIED|PASSW|authentication_string|global_priv|CRYPT|SECRET|TOKEN|://", re.I)
+_CREDENTIAL_WORDS = re.compile(
+    r"IDENTIFIED|PASSW|authentication_string|global_priv|CRYPT|SECRET|TOKEN|PWD|\bPASS\b|_KEY\b|_AUTH\b|://", re.I
+)
+_DEFINITION = re.compile(r"\s*(CREATE|ALTER)\b", re.I)
 _ROW_VALUES = re.compile(r"^(\s*(?:INSERT|REPLACE)\b.*?\bVALUES?\s*)\(.*", re.I | re.S)
 #: A password or a hash in an account statement, in any quoting of the shell.
 _ACCOUNT_PASSWORD = re.compile(
-    r"""(\bIDENTIFIED\s+(?:BY(?:\s+PASSWORD)?|(?:VIA|WITH)\s+\w+\s+(?:USING|AS|BY))\s*|\bPASSWORD\s*\(\s*)"""
+    r"(\bIDENTIFIED\s+BY(?:\s+PASSWORD)?\s*|\b(?:VIA|WITH|OR)\s+\w+\s+(?:USING|AS|BY)\s*"
+    r"|PASSWORD\s*\(\s*|\bMASTER_PASSWORD\s*=\s*|\bSET\s+PASSWORD\b[^=\n]{0,200}=\s*)"
     r"""(?:\\?['"])+(?![\s;)])[^'"\n]+(?:\\?['"])+""",
     re.I,
 )
@@ -59,9 +63,14 @@ def without_literals(statement: str) -> str:
         'INSERT INTO t1 (id) VALUES (...)'
     """
 
+    # Elsewhere, the name of a type is a function, whose arguments are data.
+    defines_columns = bool(_DEFINITION.match(statement))
+
     def replace(token: re.Match[str]) -> str:
         if token["comment"]:
             return " "
+        if token["type"]:
+            return token[0] if defines_columns else re.sub(r"\d+", "?", token[0])
         return token["account"] or token["kept"] or "?"
 
     return _ROW_VALUES.sub(r"\1(...)", _rewritten(statement, replace)).strip()

@@ -226,8 +226,9 @@ class Containers:
 
     def run(self, name: str, command: Sequence[str]) -> ExecResult:
         """Run a command in a running container."""
-        with self._engine.request(f"docker exec {name} {shlex.join(command)}"):
+        with self._engine.request(f"docker exec {name} {shlex.join(command)}") as request:
             code, output = exec_in_container(self._api, name, command)
+            request.exit = code
         return ExecResult(code, output.decode(errors="replace"))
 
     def logs(self, name: str) -> str:

@@ -18,7 +18,7 @@ from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import Ledger
 from swarmbook.model.plan import change_to_json
 
-__all__ = ["Command", "Request", "Transcript"]
+__all__ = ["Command", "OtherCluster", "Request", "Transcript"]
 
 _MAX_OUTPUT_LINES = 10
 _MAX_OUTPUT_LENGTH = 600
@@ -208,6 +208,18 @@ class Transcript:
         origin = time.time() - (time.monotonic() - began)
         starts = ((command, command.began - origin) for command in self.since(position))
         return [(command.host, max(start, 0.0), start + command.seconds) for command, start in starts]
+
+
+class OtherCluster(Transcript):
+    """Passes the requests to another cluster on to a transcript, with hosts such as ``CLUSTER/sw1``."""
+
+    def __init__(self, transcript: Transcript, cluster: str) -> None:
+        super().__init__()
+        self._transcript = transcript
+        self._cluster = cluster
+
+    def add(self, request: Request, seconds: float) -> None:
+        self._transcript.add(replace(request, host=f"{self._cluster}/{request.host}"), seconds)
 
 
 def _ledger_row(command: Command) -> dict[str, object]:

@@ -16,7 +16,8 @@ from swarmbook.model.command import UNKNOWN_EXIT, Excerpt, Via
 from swarmbook.model.transcript import Request, Transcript
 
 _SESSION_STATEMENT = re.compile(
-    r"\s*(USE|BEGIN\s*$|START|COMMIT|ROLLBACK|SET\s+(?!PASSWORD|STATEMENT|DEFAULT)(?!.*\bGLOBAL\b))", re.I | re.S
+    r"\s*(USE|BEGIN\s*$|START\s+TRANSACTION|COMMIT|ROLLBACK|SET\s+(?!\s|PASSWORD|STATEMENT|DEFAULT)(?!.*\bGLOBAL\b))",
+    re.I | re.S,
 )
 _QUERY = re.compile(r"[\s(]*(SELECT|SHOW|DESCRIBE|EXPLAIN|CHECKSUM)\b", re.I)
 _SETTINGS_PREFIX = re.compile(r"^SET STATEMENT .*? FOR ", re.S)
@@ -122,9 +123,17 @@ class Connection(pymysql.connections.Connection):
 
     @contextlib.contextmanager
     def _recorded(self, sql: str | bytes) -> Iterator[None]:
-        if self._bulk is not None:
-            self._bulk.count += 1
-        if self.recording is None or self._bulk is not None:
+        if (bulk := self._bulk) is not None:
+            bulk.count += 1
+            try:
+                yield
+            except pymysql.Error as error:
+                _note_failure(bulk, error, keeps_text=False)
+                raise
+            # A later statement has succeeded, so the caller has handled any earlier error.
+            bulk.exit = 0
+            return
+        if self.recording is None:
             yield
             return
         statement = sql if isinstance(sql, str) else bytes(sql[:_MAX_DECODED_BYTES]).decode(errors="replace")
@@ -136,6 +145,8 @@ class Connection(pymysql.connections.Connection):
                 yield
             except pymysql.Error as error:
                 _note_failure(request, error, keeps_text=keeps_text)
+                if request.text == "COMMIT":
+                    request.excerpts = [Excerpt(request.text)]
                 raise
             if keeps_text and content is Content.OWN:
                 request.excerpts = [Excerpt(excerpt.text, self._last_rows()) for excerpt in request.excerpts]

@@ -35,7 +35,7 @@ class Line:
         notes = []
         if self.via not in (Via.SHELL, Via.SQL):
             notes.append(f"equivalent of a {self.via.value} request")
-        if self.count == 0:
+        if self.count == 0 and self.read_only:
             notes.append("result of an earlier step")
         if self.count > len(self.outputs):
             notes.append(f"{self.count:,} times")

@@ -65,7 +65,8 @@ def ensure_tested(engine: Engine, image: str, timeout_s: int) -> None:
             image=image,
         )
         history: list[str] = []
-        with _agent_containers(engine, image, desired, history) as agents:
+        # The self-test is not recorded: its requests would be stored with their headers and bodies.
+        with _agent_containers(Engine(engine.client, engine.name), image, desired, history) as agents:
             try:
                 _run_tests(book, desired, agents)
             except (WorldError, LookupError, TypeError, ValueError, AttributeError) as error:

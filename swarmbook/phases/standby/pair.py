@@ -17,6 +17,7 @@ from swarmbook.components.galera.members import service_name, sql_command
 from swarmbook.components.galera.replication_source import Source, gtid_domain_id, replication_login, source_of
 from swarmbook.components.galera.users import Login, logins_probe
 from swarmbook.model.gtids import highest_seqno
+from swarmbook.model.transcript import OtherCluster
 from swarmbook.params import Params
 from swarmbook.phases.standby.local_writes import local_writes_probe
 from swarmbook.phases.standby.probe import MemberReplication, SourceRow, standby_member_probe
@@ -160,7 +161,7 @@ def observe_cluster(book: Book, domain: int) -> tuple[ClusterState, str]:
 def source_book(book: Book, source: Source) -> Iterator[Book]:
     """Open the source cluster's book for the duration of the context."""
     source_side = Book(book.phase, source.params, cluster=source.cluster)
-    source_side.transcript = book.transcript
+    source_side.transcript = OtherCluster(book.transcript, source.cluster.name)
     try:
         yield source_side
     finally:

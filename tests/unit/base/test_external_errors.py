@@ -218,7 +218,6 @@ WITHIN = {
     "swarmbook.components.sql.server": "Server.errors converts the driver's exceptions",
     "swarmbook.components.sql.schema": "only escapes strings",
     "swarmbook.phases.migrate.objects": "only escapes strings",
-    "swarmbook.phases.migrate.source": "uses Server.errors",
     "swarmbook.phases.migrate.copy": "uses Server.errors",
     "swarmbook.phases.migrate.dump_file": "decompresses a dump, and reports a damaged file",
     "swarmbook.components.consul.container": "the transport of consul.api, which converts its exceptions",
@@ -234,7 +233,6 @@ WITHIN = {
     "swarmbook.runner.kernel_choice": "reads the installed kernel specifications",
     "swarmbook.runner.shared": "sets the working directory of papermill",
     "swarmbook.components.galera.query": "within a border of its own",
-    "swarmbook.components.galera.root_session": "its callers convert the driver's exceptions",
     "swarmbook.params.user_notebooks": "reads one value; what does not parse is a mistake",
     "swarmbook.ssh.compression": "unpacks what comes to ssh.hosts; its caller says what is wrong with it",
     "swarmbook.inventory.ansible": "reads a text; called by inventories.reading",
@@ -286,7 +284,7 @@ def _importers() -> set[str]:
             ):
                 found.add(module)
     # These modules import no library, but are adapters because they use another adapter's client.
-    return found | {"swarmbook.ssh.lease", "swarmbook.docker.images"}
+    return found | {"swarmbook.ssh.lease", "swarmbook.docker.images", "swarmbook.components.galera.sql"}
 
 
 @pytest.mark.slow
@@ -483,7 +481,7 @@ def _reachable(error: Exception, patch: pytest.MonkeyPatch, _: Any) -> Any:
 
 
 def _log_in(error: Exception, patch: pytest.MonkeyPatch) -> Session:
-    patch.setattr("pymysql.connect", Broken(error)._raise)
+    patch.setattr("swarmbook.workload.session.Connection", Broken(error)._raise)
     login = Login("app", Secret("pw", "Vo4ieghu8eeNgei"), "app")
     return log_in("sw1", "127.0.0.1", 9, login, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
 
@@ -493,7 +491,7 @@ def _member(error: Exception, patch: pytest.MonkeyPatch, book: Book, *, connecti
     patch.setattr(sql, "address_of", lambda *_: "172.18.0.3")
     patch.setattr(host, "forward", lambda *_: contextlib.nullcontext(9))
     opened = types.SimpleNamespace(close=lambda: None, cursor=Broken(error))
-    patch.setattr("pymysql.connect", Broken(error)._raise if connecting else lambda **_: opened)
+    patch.setattr(sql, "Connection", Broken(error)._raise if connecting else lambda *_, **__: opened)
     with sql.connect(book, "sw1") as connection, connection.cursor():
         pass
 

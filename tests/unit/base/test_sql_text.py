@@ -34,11 +34,12 @@ def test_no_string_survives(first, second, quoted):
     [
         ("ALTER TABLE `t 1` ADD c2 DECIMAL(9, 2) DEFAULT -1.5e3", "ALTER TABLE `t 1` ADD c2 DECIMAL(9, 2) DEFAULT -?"),
         ("DELETE FROM t WHERE a IN (0x7A, X'7A', .5, 7) /* Ann */", "DELETE FROM t WHERE a IN (?, X?, .?, ?)"),
+        ("UPDATE t SET a = POINT(52, 13), b = CHAR(65,66)", "UPDATE t SET a = POINT(?, ?), b = CHAR(?,?)"),
         ("/*!50003 SET @a = 'Ann' */", "/*!50003 SET @a = ? */"),
         ("GRANT ALL ON app.* TO 'app'@'%'", "GRANT ALL ON app.* TO 'app'@'%'"),
         ("UPDATE t SET a = '" + "Ann" * 2000 + "'", "UPDATE t SET a = ..."),
     ],
-    ids=range(5),
+    ids=range(6),
 )
 def test_names_and_types_are_kept(statement, recorded):
     assert without_literals(statement) == recorded
@@ -51,6 +52,7 @@ def test_names_and_types_are_kept(statement, recorded):
         "SET PASSWORD FOR 'a'@'%' = 'zebra'",
         "CHANGE MASTER TO MASTER_PASSWORD='zebra'",
         "EXECUTE IMMEDIATE 'GRANT USAGE ON *.* TO a IDENTIFIED BY ''zebra'''",
+        "INSERT INTO users (api_key, pwd) VALUES ('zebra', SHA2('zebra', 256))",
         "SELECT AES_DECRYPT(a, 'zebra') FROM t",
         "CREATE TABLE t (a INT) CONNECTION='mysql://a:zebra@host/db/t'",
     ],
@@ -60,7 +62,16 @@ def test_credentials_are_masked(statement):
 
 
 @pytest.mark.parametrize("quoted", [shlex.quote, '"{}"'.format])
-def test_a_password_in_a_shell_command_is_masked(quoted):
-    masked = mask_account_passwords("mariadb -e " + quoted("CREATE USER ann IDENTIFIED BY 'a zebra' REQUIRE SSL"))
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE USER ann IDENTIFIED BY 'a zebra'",
+        "ALTER USER ann IDENTIFIED VIA ed25519 USING 'zebra' OR ed25519 USING 'zebra'",
+        "SET PASSWORD FOR ann = 'zebra'",
+        "CHANGE MASTER TO MASTER_PASSWORD='zebra'",
+    ],
+)
+def test_a_password_in_a_shell_command_is_masked(statement, quoted):
+    masked = mask_account_passwords("mariadb -e " + quoted(f"{statement}; SELECT 1"))
     assert CANARY not in masked
-    assert "REQUIRE SSL" in masked
+    assert "SELECT 1" in masked
