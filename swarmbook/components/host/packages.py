@@ -52,7 +52,6 @@ def with_package_tracking(
         further: A script that prints additional package names.
         folder: The record's directory.
     """
-    packages = list(packages)
     return sh(
         """@!{listed}
 @!{settle}
@@ -67,7 +66,7 @@ settle '' && exit $code""",
         packages=packages,
         further=further or sh(""),
         folder=folder,
-        install=main_command(install, install.replace('"$@"', " ".join(packages))),
+        install=main_command(install),
     )
 
 

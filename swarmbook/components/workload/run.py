@@ -31,8 +31,8 @@ from swarmbook.workload.oracle import Verdict, compare_with_journals
 from swarmbook.workload.session import Client, Connector, Session
 from swarmbook.workload.tally import Counters
 
-#: Seconds to wait for a member that went down during the run.
 _SUMMARY = "-- the sample application creates its tables, and commits transfers through the endpoint"
+#: Seconds to wait for a member that went down during the run.
 _RETRY_TIMEOUT_S = 90.0
 T = TypeVar("T")
 
