@@ -280,6 +280,31 @@ def test_a_prepared_view_keeps_its_definer_in_every_execution(lab):
     assert everywhere(lab, "SELECT DEFINER FROM information_schema.VIEWS WHERE TABLE_NAME = 'repeated'") == "app@%"
 
 
+@pytest.mark.parametrize(
+    ("definition", "execution"),
+    [("PREPARE copy FROM '{}'", "EXECUTE copy"), ("CREATE PROCEDURE copy() {}", "CALL copy()")],
+)
+def test_a_repeated_copy_of_a_changed_table_evicts_no_member(lab, definition, execution):
+    assert not app(lab, "CREATE OR REPLACE TABLE originals (id INT PRIMARY KEY)")
+    copy = definition.format("CREATE OR REPLACE TABLE copies LIKE originals")
+    assert not app(lab, copy, execution, "ALTER TABLE originals ADD n INT", execution)
+    assert everywhere(lab, "SELECT COUNT(*) FROM information_schema.COLUMNS WHERE TABLE_NAME = 'copies'") == "2"
+
+
+def test_a_procedure_alters_an_event_in_every_call(lab):
+    assert not app(
+        lab,
+        "CREATE EVENT postponed ON SCHEDULE AT '2036-01-01' DO DO 1",
+        "CREATE PROCEDURE postpone() ALTER EVENT postponed ON SCHEDULE AT '2037-01-01'",
+        "CALL postpone()",
+        "ALTER EVENT postponed ON SCHEDULE AT '2036-06-01'",
+        f"DO '{'x' * 20_000}'",
+        "CALL postpone()",
+    )
+    query = "SELECT DEFINER, YEAR(EXECUTE_AT) FROM information_schema.EVENTS WHERE EVENT_NAME = 'postponed'"
+    assert everywhere(lab, query).split() == ["app@%", "2037"]
+
+
 def test_settings_that_only_the_writer_has_reach_the_other_members(lab):
     node = writer(lab)
     root(lab, node, "SET GLOBAL time_zone = '+08:00', GLOBAL innodb_strict_mode = OFF")

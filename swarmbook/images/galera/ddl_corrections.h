@@ -13,6 +13,7 @@ static void write_text(FILE *stream, const char *start, const char *end)
 */
 static int needs_sent_text(MYSQL_THD thd, const query *q, const statement *sent)
 {
+  if (is_statement(sent, "ALTER", "EVENT")) return 1; /* see examine */
   if (is(sent->object, "VIEW") && (is(sent->verb, "ALTER") || has_existence_clause(q, sent))) return 1;
   return is(sent->verb, "CREATE") && IS_ANY(sent->object, "VIEW", "PROCEDURE", "FUNCTION") && !sends_utf8(thd);
 }
@@ -59,7 +60,7 @@ static token correct_events(const change *c)
   if (!stream) return events;
   write_time_zone(stream, c->thd);
   write_microseconds(stream, c->thd);
-  if (IS_ANY(c->replicated.object, "VIEW", "PROCEDURE", "FUNCTION")) write_account(stream, c->thd);
+  if (IS_ANY(c->replicated.object, "VIEW", "PROCEDURE", "FUNCTION", "EVENT")) write_account(stream, c->thd);
   time_size = ftell(stream);
   write_collations(stream, c->thd);
   status_size = ftell(stream);

@@ -19,6 +19,7 @@
 #include <unistd.h>
 #include "ddl_corrections.h"
 #include "ddl_refusals.h"
+#include "reprepare.h"
 #include "row_settings.h"
 #include "table_cache.h"
 #include "table_maps.h"
@@ -60,15 +61,22 @@ static void record_if_uncompared(const change *c, int64_t seqno)
   if (file >= 0) close(file);
 }
 
+static void read_replicated(change *c, token text)
+{
+  c->q = statement_ending_at(c->thd, text.end);
+  c->replicated = read_statement(&c->q, text.start);
+}
+
 /* Reads the statement. Returns the reason for refusing it, or NULL. */
 static const char *examine(change *c, const wsrep_buffer *events, size_t count)
 {
   const MYSQL_LEX_STRING *sent = thd_query_string(c->thd);
   const char *refusal;
   if (count != 1 || !read_query_event(events->data, events->size, &c->event)) return "safe_ddl cannot read this server's events";
-  c->q = statement_ending_at(c->thd, c->event.text.end);
-  c->replicated = read_statement(&c->q, c->event.text.start);
   c->sent = sent->str ? (token) {sent->str, sent->str + sent->length} : c->event.text;
+  read_replicated(c, c->sent);
+  /* In a stored program, the server builds its version of ALTER EVENT from memory that it has freed. */
+  if (!is_statement(&c->replicated, "ALTER", "EVENT")) read_replicated(c, c->event.text);
   if (runs_only_here()) return NULL;
   if ((refusal = find_refusal(c))) return refusal;
   return is_statement(&c->replicated, "ALTER", "TABLE") ? check_rows(c) : NULL;
@@ -101,6 +109,7 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   suspend_table_cache();
   if (c.effect != SAME_ROWS) record_if_uncompared(&c, position->seqno);
   /* The other members run the change now, so it must not fail here. The server denies a KILL only from this point on. */
+  prevent_reprepare(c.thd);
   if (thd_kill_level(c.thd)) forget_kill(c.thd);
   return status;
 }

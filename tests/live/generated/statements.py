@@ -101,12 +101,17 @@ class Statements:
     def _wrap(self, statement):
         """Return the statement in one of the ways in which a client can send it."""
         text = "'" + statement.replace("'", "''") + "'"
+        # The server keeps a parsed statement, whose tables can change before it runs again.
+        (change,) = self._expand_all([self._rng.choice(self._grammar["change"])])
+        procedure = f"CREATE OR REPLACE PROCEDURE migration() {statement}"
         ways = [
             [f"EXECUTE IMMEDIATE {text}"],
             [f"PREPARE prepared FROM {text}", "EXECUTE prepared", "EXECUTE prepared"],
+            [f"PREPARE prepared FROM {text}", change, "EXECUTE prepared"],
             [f"BEGIN NOT ATOMIC {statement}; END"],
             [f"BEGIN NOT ATOMIC IF 1 THEN {statement}; END IF; END"],
-            [f"CREATE OR REPLACE PROCEDURE migration() {statement}", "CALL migration()", "DROP PROCEDURE migration"],
+            [procedure, "CALL migration()", "DROP PROCEDURE migration"],
+            [procedure, "CALL migration()", change, "CALL migration()", "DROP PROCEDURE migration"],
             [f"SET STATEMENT {self._assignment()} FOR {statement}"],
             [f"/* it's a migration */ /*!40000 {statement} */"],
             [f"DO 1; {statement}; DO 2"],
