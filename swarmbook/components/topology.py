@@ -22,7 +22,7 @@ def topology(record: Record) -> Markup:
     )
     cards = []
     for at, node in enumerate(nodes, 1):
-        node_checks = [check for _, check in record.checks if check.host == node]
+        node_checks = [check for _, check in record.checks if check.host == node and check.result in ("ok", "FAILED")]
         roles = []
         if managers:
             roles.append("◆ swarm manager" if node in managers else "◇ swarm worker")

@@ -224,9 +224,9 @@ class Containers:
                 raise
             return False
 
-    def run(self, name: str, command: Sequence[str]) -> ExecResult:
-        """Run a command in a running container."""
-        with self._engine.request(f"docker exec {name} {shlex.join(command)}") as request:
+    def run(self, name: str, command: Sequence[str], *, read_only: bool = False) -> ExecResult:
+        """Run a command in a running container. With ``read_only``, it is recorded as a query."""
+        with self._engine.request(f"docker exec {name} {shlex.join(command)}", read_only=read_only) as request:
             code, output = exec_in_container(self._api, name, command)
             request.exit = code
         return ExecResult(code, output.decode(errors="replace"))

@@ -113,14 +113,14 @@ class ExperimentLab:
         return healthy, ", ".join(f"{node}: {state}" for node, state in states.items())
 
     def run_in_member(self, node: str, command: Script, *filters: str) -> str:
-        """Return the output of a command in a member's container; it is empty if the command fails."""
+        """Return the output of a read-only command in a member's container; it is empty if the command fails."""
         find = find_container(service_name(self.book.params, node), *filters)
         script = sh(
             '@!{find}; [ -n "$c" ] && docker exec "$c" @!{command}',
             find=find,
             command=command,
         )
-        result = self.book.fleet[node].run(script, check=False, quiet=True)
+        result = self.book.fleet[node].run(script, check=False, quiet=True, read_only=True)
         return result.stdout if result.ok else ""
 
     def status(self, node: str, *filters: str) -> dict[str, str]:

@@ -265,6 +265,7 @@ class Host:
         most: int = MAX_OUTPUT_BYTES,
         flow: CommandStreams | None = None,
         root: bool | None = None,
+        read_only: bool = False,
     ) -> Output:
         """Run a shell command.
 
@@ -276,6 +277,7 @@ class Host:
             most: The output limit in bytes.
             flow: Streamed input and output.
             root: Overrides :attr:`as_root`.
+            read_only: Record it as a query, so that its repetitions within a step become one entry.
 
         Raises:
             CommandFailed: The command failed or timed out. Even without ``check``, this is raised if the command was
@@ -291,7 +293,7 @@ class Host:
             return [] if quiet else command_excerpts(command, output.stdout)
 
         return self._run(
-            Request(self.name, command, quiet=quiet),
+            Request(self.name, command, read_only=read_only, quiet=quiet),
             excerpts,
             check=check,
             timeout_s=limit_s,

@@ -12,6 +12,8 @@ _VOLUME = "/var/lib/docker/volumes/galera-data/_data"
 _EVENTS_FILE = "/root/docker-events"
 #: The accounts of the control host. The agents and state transfers use the account mysql.
 _CONTROL_HOST_USERS = ("root", "swarmbook")
+#: A container's health check also logs in as root, and makes this one change.
+_HEALTH_CHECK = "SET GLOBAL innodb_flush_log_at_trx_commit = 1"
 _LOG_ENTRY = re.compile(r"^(?:\d{6} +[\d:]+|\t)\t *(\d+) (\w[\w ]*)\t", re.M)
 _CHANGE = re.compile(
     r"\s*(CREATE|ALTER|DROP|RENAME|TRUNCATE|INSERT|REPLACE|UPDATE|DELETE|GRANT|REVOKE|KILL|EXECUTE|SET (GLOBAL|STATEMENT))\b"
@@ -61,7 +63,7 @@ def statements(machine, node):
     for connection, command, text in zip(fields[::3], fields[1::3], fields[2::3]):
         if command == "Connect":
             users[connection] = text.partition("@")[0]
-        elif command == "Query" and users.get(connection) in _CONTROL_HOST_USERS:
+        elif command == "Query" and users.get(connection) in _CONTROL_HOST_USERS and text.strip() != _HEALTH_CHECK:
             # A restarted server begins its log with a header.
             sent.append(Statement(node, re.split(r"\n\S*mariadbd, Version: ", text)[0].strip()))
     return sent

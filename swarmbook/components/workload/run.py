@@ -110,7 +110,12 @@ def run_workload(
                 except KeyboardInterrupt:
                     if not stoppable:
                         raise
-            summary.count = max(compute_figures(application.snapshot()).acknowledged, 1)
+            commits = compute_figures(application.snapshot()).acknowledged
+            # A count of 0 would stand for a result that was reused.
+            summary.count = max(commits, 1)
+            if not commits:
+                summary.text += "; none was acknowledged"
+                summary.excerpts = [Excerpt(summary.text)]
     except BaseException:
         with contextlib.suppress(SwarmbookError):  # Ignore a failure, because the next run drops any leftover tables.
             drop_tables(book)

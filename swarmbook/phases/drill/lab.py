@@ -142,13 +142,15 @@ class DrillLab:
         for node in nodes:
             self._machines.power_on(node)
 
-    def run(self, node: str, script: Script) -> str:
+    def run(self, node: str, script: Script, *, read_only: bool = False) -> str:
         """Run a script as root in a machine, through this computer's engine.
+
+        With ``read_only``, the script is recorded as a query, so its repetitions become one entry.
 
         Raises:
             CommandFailed: The script failed.
         """
-        done = self._machines.run(node, ["sh", "-c", script])
+        done = self._machines.run(node, ["sh", "-c", script], read_only=read_only)
         if not done.ok:
             raise CommandFailed(
                 f"a script failed on the lab machine {node}",
@@ -158,10 +160,10 @@ class DrillLab:
             )
         return sanitize_text(done.output)
 
-    def output_of(self, node: str, script: Script) -> str:
+    def output_of(self, node: str, script: Script, *, read_only: bool = False) -> str:
         """Return the output of a script in a machine, or an empty string if it fails."""
         try:
-            return self.run(node, script)
+            return self.run(node, script, read_only=read_only)
         except CommandFailed:
             return ""
 
@@ -233,7 +235,8 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
         pids = {node: int(self.run(node, sh(_FREEZE_SCRIPT, running=running[node], program=program))) for node in nodes}
 
         def send(signal: str) -> list[str]:
-            return [node for node in nodes if self.output_of(node, sh(_SIGNAL_SCRIPT, signal=signal, pid=pids[node]))]
+            scripts = {node: sh(_SIGNAL_SCRIPT, signal=signal, pid=pids[node]) for node in nodes}
+            return [node for node in nodes if self.output_of(node, scripts[node], read_only=signal == "-0")]
 
         try:
             self.until(f"the frozen {program} has been killed", lambda: (not (alive := send("-0")), alive))
@@ -312,7 +315,12 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
 
     def wait_for_rows(self, node: str, sql: str) -> str:
         """Wait until a query on a member returns rows, and return them."""
-        return self.until(f"{sql} returns a row", lambda: (bool(rows := self.sql(node, sql).strip()), rows))
+
+        def query() -> tuple[bool, str]:
+            rows = self.run(node, self._sql(node, sql), read_only=True).strip()
+            return bool(rows), rows
+
+        return self.until(f"{sql} returns a row", query)
 
     def retry_sql(self, node: str, sql: str) -> None:
         """Execute SQL on a member, retrying until it succeeds.
@@ -335,15 +343,18 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
         script = sh("[ -e @{data}/.sst ] || [ -e @{data}/sst_in_progress ] && echo yes", data=data)
         self.until(
             f"a state transfer to the member on {node} has started",
-            lambda: ((output := self.output_of(node, script)) != "", output),
+            lambda: ((output := self.output_of(node, script, read_only=True)) != "", output),
         )
 
     def donor(self) -> str:
         """Wait until a member is the donor of a state transfer, and return its node."""
         sql = "SHOW STATUS LIKE 'wsrep_local_state_comment'"
 
+        def is_donor(node: str) -> bool:
+            return "Donor" in self.output_of(node, self._sql(node, sql), read_only=True)
+
         def find_donor() -> tuple[bool, str]:
-            found = (node for node in self.nodes if "Donor" in self.output_of(node, self._sql(node, sql)))
+            found = filter(is_donor, self.nodes)
             return (node := next(found, "")) != "", node
 
         return self.until("a member has become the donor", find_donor)

@@ -125,7 +125,10 @@ def make_writer_inconsistent(lab: DrillLab) -> list[str]:
     with _temporary_table(lab, 1):
         lab.sql(lab.writer, "SET wsrep_on = OFF, sql_log_bin = OFF; INSERT INTO swarmbook_drill VALUES (2, '')")
         lab.sql(lab.writer, f"UPDATE swarmbook_drill SET word = '{word}'")  # noqa: S608 - generated
-        file = lab.until("the commit is set aside", lambda: (bool(found := lab.output_of(lab.writer, search)), found))
+        file = lab.until(
+            "the commit is set aside",
+            lambda: (bool(found := lab.output_of(lab.writer, search, read_only=True)), found),
+        )
     lab.copies.append((lab.writer, file.splitlines()[0].rsplit("/", 2)[0]))
     return [lab.writer]
 

@@ -256,13 +256,14 @@ class Machines:
         """Boot a machine that was powered off."""
         self._containers.start(self.container(name))
 
-    def run(self, name: str, command: Sequence[str]) -> ExecResult:
-        """Run a command in a machine, as root."""
-        return self._containers.run(self.container(name), command)
+    def run(self, name: str, command: Sequence[str], *, read_only: bool = False) -> ExecResult:
+        """Run a command in a machine, as root. With ``read_only``, it is recorded as a query."""
+        return self._containers.run(self.container(name), command, read_only=read_only)
 
     def accepts_key(self, name: str, authorized_key: str) -> bool:
         """Tell whether a running machine has this key in root's ``authorized_keys``."""
-        return self.run(name, ["grep", "-qxF", authorized_key.strip(), "/root/.ssh/authorized_keys"]).ok
+        search = ["grep", "-qxF", authorized_key.strip(), "/root/.ssh/authorized_keys"]
+        return self.run(name, search, read_only=True).ok
 
     def resources(self) -> list[str]:
         """List the resources that :meth:`destroy` would remove, including leftovers of an interrupted run."""
