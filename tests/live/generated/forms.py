@@ -175,7 +175,7 @@ _STATEMENTS = {
     # Concurrent statements can make these differ between the members, as docs/schema.md describes: by changing the order
     # of the rows, or by aborting CREATE OR REPLACE ... SELECT.
     "lone_change": [
-        "CREATE OR REPLACE TABLE <new> SELECT seq AS id FROM seq_1_to_3",
+        "SET STATEMENT sql_big_selects = 1 FOR CREATE OR REPLACE TABLE <new> SELECT seq AS id FROM seq_1_to_3",
         "ALTER TABLE <t> ADD serial INT AUTO_INCREMENT UNIQUE, DROP IF EXISTS a", "ALTER IGNORE TABLE <t> ADD UNIQUE <index> (<c>)",
         "ALTER TABLE <t> ADD <added> DOUBLE DEFAULT (RAND(7))",
     ],

@@ -185,7 +185,8 @@ class Batch:
                 run_statement(standalone, f"{clock}, unique_checks = 1, default_storage_engine = InnoDB")
                 actual = self._run(cluster, statement)
                 # A refused schema change still commits the open transaction.
-                expected = run_statement(standalone, "COMMIT" if actual.error == 1180 else statement)
+                is_refused = actual.error in _REFUSALS and "Galera" in actual.message
+                expected = run_statement(standalone, "COMMIT" if is_refused else statement)
                 if (actual.error, expected.error) == (_MISSING_PARENT, 0) and self._is_versioned_replace(statement):
                     self._report.add_refusal(
                         "the cluster", "REPLACE with a missing parent, which 11.8 accepts", statement
