@@ -25,6 +25,7 @@ from swarmbook.params.reading import load_with_values, with_launch_options
 from swarmbook.params.standalone import declared_cluster
 from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.params.without import without_nodes
+from swarmbook.phases.node_selection import select_nodes
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -100,6 +101,7 @@ def plan(
         numbers = selection.selected_notebooks(params, first, last, only)
     else:
         params, numbers = selection.for_command(command, params)
+    params = select_nodes(params, numbers)
     return PlanResult(**vars(plan_with_progress(params, numbers, Cluster(params.cluster))))
 
 

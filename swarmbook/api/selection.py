@@ -70,7 +70,8 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
     # `rebuild` skips notebook 02 when it builds the cluster again, so the teardown must keep that notebook's packages.
     if command == "rebuild":
         params = params.model_copy(update={"undo_packages": "never"})
-    return params, with_services(COMMAND_NOTEBOOKS[command], params)
+    numbers = with_services(COMMAND_NOTEBOOKS[command], params)
+    return params, adapt_to_skipped_nodes(numbers, params) if command == "restore" else numbers
 
 
 def _for_rotation(params: Params) -> tuple[Params, list[str]]:
@@ -99,7 +100,7 @@ def adapt_to_skipped_nodes(numbers: list[str], params: Params) -> list[str]:
     rest = [number for number in numbers if number not in (PhaseId.PROVISION, PhaseId.SWARM)]
     if all(number not in PHASES or PHASES[number].only_verifies for number in rest) and PhaseId.SWARM not in numbers:
         return rest
-    first = [number for number in rest if number in (PhaseId.POST_PROVISION, PhaseId.ROTATE)]
+    first = [number for number in rest if number in (PhaseId.POST_PROVISION, PhaseId.ROTATE, PhaseId.RESTORE)]
     return [*first, PhaseId.SWARM, *(number for number in rest if number not in first)]
 
 

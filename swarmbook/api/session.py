@@ -35,6 +35,7 @@ from swarmbook.params import Params
 from swarmbook.params.launch import LaunchOptions
 from swarmbook.params.standalone import host_names, is_standalone
 from swarmbook.params.user_notebooks import read_user_notebook
+from swarmbook.phases.node_selection import select_nodes
 from swarmbook.record.approval_file import SignedApproval
 from swarmbook.record.approvals import missing_approval_reason, signatures_of
 from swarmbook.record.evidence import RunRecorder
@@ -96,6 +97,12 @@ class Session:
 
     def run(self) -> Run:
         """Check the request, obtain its approval, execute the notebooks, and report the result."""
+        # A plan and a resumed run keep the nodes that they have stored.
+        if self.plan is not None or self.parent is not None:
+            return self._run()
+        return replace(self, params=select_nodes(self.params, self.numbers))._run()
+
+    def _run(self) -> Run:
         # The runner's libraries load slowly, and many commands import this module without running a notebook.
         from swarmbook.runner.hooks import call_hooks, resolve_hooks
 

@@ -15,7 +15,16 @@ from swarmbook.api.session import Session
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError
 from swarmbook.base.hints import current_file
 from swarmbook.base.text import shell_quoted
-from swarmbook.cli.common import example, exit_with, json_option, require_machines, say, terminal_width, with_parameters
+from swarmbook.cli.common import (
+    example,
+    exit_with,
+    json_option,
+    require_machines,
+    say,
+    terminal_width,
+    with_parameters,
+    with_skip_nodes_option,
+)
 from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.phases import PhaseId
@@ -28,6 +37,7 @@ _ARCHIVE_TIMEOUT_S = 50
 
 @click.command(epilog=example("swarmbook backup params/lab.yaml"))
 @with_parameters
+@with_skip_nodes_option
 @click.option(
     "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
 )
@@ -66,6 +76,7 @@ def archive(params: Params, as_json: bool) -> None:
     time between a gap and the next backup.
     """
     from swarmbook.book.book import Book
+    from swarmbook.book.missing_nodes import skip_missing_nodes
     from swarmbook.phases.backup import archived
     from swarmbook.runner.hooks import resolve_hooks
     from swarmbook.runner.repeated import report_if_changed
@@ -89,6 +100,7 @@ def archive(params: Params, as_json: bool) -> None:
             say(line, err=True)
 
     try:
+        skip_missing_nodes(book)
         rows = archived(book, _ARCHIVE_TIMEOUT_S)
         if not rows:
             raise OutOfOrder(
@@ -181,6 +193,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
 
 @click.command(epilog=example("swarmbook restore params/lab.yaml --to '2026-11-28 14:03:07'"))
 @with_parameters
+@with_skip_nodes_option
 @click.option(
     "--snapshot",
     metavar="ID",

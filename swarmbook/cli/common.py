@@ -27,6 +27,7 @@ __all__ = [
     "exit_with",
     "json_option",
     "open_book",
+    "open_book_on_responding_nodes",
     "overrides_option",
     "read_params",
     "require_machines",
@@ -136,3 +137,12 @@ def open_book(params: Params) -> Any:
     from swarmbook.book.book import Book
 
     return Book("", params)
+
+
+def open_book_on_responding_nodes(params: Params) -> Any:
+    """Like :func:`open_book`, for a command that skips a missing minority of the nodes."""
+    from swarmbook.book.missing_nodes import skip_missing_nodes
+
+    book = open_book(params)
+    skip_missing_nodes(book)
+    return book

@@ -6,7 +6,14 @@ import json
 
 import click
 
-from swarmbook.cli.common import example, json_option, open_book, require_machines, say, with_parameters
+from swarmbook.cli.common import (
+    example,
+    json_option,
+    open_book_on_responding_nodes,
+    require_machines,
+    say,
+    with_parameters,
+)
 from swarmbook.cli.completion import node_names
 from swarmbook.params import Params
 
@@ -24,7 +31,7 @@ def endpoint(params: Params, as_json: bool) -> None:
     from swarmbook.diagnosis.endpoint import endpoint_lines
 
     require_machines(params, "endpoint")
-    with open_book(params) as book:
+    with open_book_on_responding_nodes(params) as book:
         writer, addresses = endpoint_addresses(book)
     if as_json:
         data = {role: address.to_json() for role, address in addresses.items()}
@@ -47,7 +54,7 @@ def switch_writer(params: Params, node: str, as_json: bool) -> None:
     from swarmbook.components.endpoint.switch import switch_writer as switch
 
     require_machines(params, "switch-writer")
-    with open_book(params) as book, book.cluster.lock("switch-writer"):
+    with open_book_on_responding_nodes(params) as book, book.cluster.lock("switch-writer"):
         result = switch(book, node)
     if as_json:
         say(json.dumps({"before": result.before, "after": result.after, "seconds": round(result.seconds, 3)}))

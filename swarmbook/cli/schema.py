@@ -10,7 +10,15 @@ import click
 
 from swarmbook.api.selection import for_command
 from swarmbook.api.session import Session
-from swarmbook.cli.common import example, exit_with, json_option, overrides_option, require_machines, with_parameters
+from swarmbook.cli.common import (
+    example,
+    exit_with,
+    json_option,
+    overrides_option,
+    require_machines,
+    with_parameters,
+    with_skip_nodes_option,
+)
 from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, params_from_record
@@ -40,6 +48,7 @@ def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> N
 @click.command(epilog=example("swarmbook migrate params/lab.yaml --from migrator@db.example.com --password env:OLD"))
 @overrides_option
 @with_parameters
+@with_skip_nodes_option
 @click.option("--dump", "migrate_dump", type=click.Path(), help="Import this dump, which may be compressed.")
 @click.option(
     "--from",
@@ -90,6 +99,7 @@ def migrate(params: Params, **options: Any) -> None:
 @click.command(epilog=example("swarmbook alter params/lab.yaml 'ALTER TABLE orders MODIFY id BIGINT'"))
 @overrides_option
 @with_parameters
+@with_skip_nodes_option
 @click.argument("alter_sql", metavar="[SQL]", required=False)
 @click.option("--file", "alter_file", type=click.Path(dir_okay=False), help="Read the statements from this file.")
 @click.option("--database", "alter_database", metavar="NAME", help="The default database.  [default: mariadb_database]")

@@ -15,6 +15,7 @@ from swarmbook.cli.common import (
     example,
     json_option,
     open_book,
+    open_book_on_responding_nodes,
     overrides_option,
     require_machines,
     say,
@@ -61,7 +62,7 @@ def sql(params: Params, statement: str | None, member: str | None, root: bool, a
         raise UsageError("--json needs a statement", next='swarmbook sql PARAMS --json "SHOW TABLES"')
     require_machines(params, "sql")
     statements = b"" if interactive else _read_statements(statement)
-    with open_book(params) as book:
+    with open_book(params) if member else open_book_on_responding_nodes(params) as book:
         client = Client(book, member, root=root)
         if interactive:
             exec_openssh(client.prepare_prompt())

@@ -185,6 +185,7 @@ _MAINTENANCE_PHASES = (
             StepEntry("workload.prove", "Verify the committed data"),
         ),
         log_sources=_GALERA_LOGS,
+        skips_missing_nodes=True,
     ),
     Phase(
         number=PhaseId.SCHEDULED_BACKUPS,
@@ -200,6 +201,7 @@ _MAINTENANCE_PHASES = (
         steps=(StepEntry("restore.copy", "Restore into a new database"),),
         log_sources=_GALERA_LOGS,
         prints_results=True,
+        skips_missing_nodes=True,
     ),
     Phase(
         number=PhaseId.RECOVERY_REPORT,
@@ -221,6 +223,7 @@ _MAINTENANCE_PHASES = (
         prints_results=True,
         replaces_data=True,
         promotes_standby=True,
+        skips_missing_nodes=True,
     ),
     Phase(
         number=PhaseId.ALTER,
@@ -232,6 +235,7 @@ _MAINTENANCE_PHASES = (
         ),
         prints_results=True,
         replaces_data=True,
+        skips_missing_nodes=True,
     ),
     Phase(
         number=PhaseId.ENDPOINT,
@@ -306,6 +310,7 @@ _MAINTENANCE_PHASES = (
             StepEntry("backup.prove", "Run a test restore"),
         ),
         log_sources=_GALERA_LOGS,
+        skips_missing_nodes=True,
     ),
     Phase(
         number=PhaseId.RESTORE,

@@ -60,6 +60,7 @@ class Phase:
         promotes_standby: It may promote a standby to accept writes, after a confirmation.
         removes_nodes: It removes nodes that the parameters no longer list.
         runs_first: In a run, it precedes the phases that have lower numbers.
+        skips_missing_nodes: It needs only a serving database, so it skips a minority of nodes that do not respond.
     """
 
     number: str
@@ -80,6 +81,7 @@ class Phase:
     promotes_standby: bool = False
     removes_nodes: bool = False
     runs_first: bool = False
+    skips_missing_nodes: bool = False
 
     @property
     def is_destructive(self) -> bool:

@@ -41,6 +41,6 @@ def without_nodes(params: Params, names: Iterable[str]) -> Params:
             "nodes": [name for name in params.nodes if name not in skipped],
             "swarm_managers": len(managers),
             "galera_nodes": members if params.galera_nodes else [],
-            "without": skipped,
+            "without": list(dict.fromkeys([*params.without, *skipped])),
         }
     )

@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 from swarmbook.base.activity import doing
 from swarmbook.base.calls import CallKind, timed_call
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError
+from swarmbook.base.errors import CommandFailed, HostKeyMismatch, HostUnreachable, SwarmbookError, WorldError
 from swarmbook.base.external_errors import describe_error, translate_errors
 from swarmbook.base.secrets import mask
 from swarmbook.base.wait import scaled
@@ -115,6 +115,7 @@ class Host:
         self._known_hosts = known_hosts or cluster.known_hosts
         self._read_only = read_only
         self.timeout_s = timeout_s
+        self._connect_timeout_s: float | None = None
         self._connection: Any = None
         self._opening = threading.Lock()
 
@@ -131,6 +132,17 @@ class Host:
             if self._connection is None:
                 self._connection = self._open()
             return self._connection
+
+    def responds(self, timeout_s: float) -> bool:
+        """Tell whether the node's SSH server responds in time. A refused login counts as a response."""
+        self._connect_timeout_s = timeout_s
+        try:
+            self.connection()
+        except WorldError as error:
+            return error.code is not Code.HOST_UNREACHABLE
+        finally:
+            self._connect_timeout_s = None
+        return True
 
     def _open(self) -> Any:
         keys = KeySequence(self.node.user, self._identities, self._cluster.key_file)
@@ -167,7 +179,7 @@ class Host:
         import paramiko
 
         user = keys.user
-        connect_s = scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
+        connect_s = self._connect_timeout_s or scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
         connection = fabric.Connection(
             endpoint.host,
             user=user,

@@ -12,7 +12,7 @@ from swarmbook.components.endpoint.haproxy import published_port
 from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
 from swarmbook.components.galera.members import ROLES, endpoint_name, member_name
 from swarmbook.model.node import Endpoint
-from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 
 
 @dataclass(frozen=True)
@@ -44,13 +44,15 @@ class Address:
 def agent_statuses(book: Book) -> dict[str, AgentStatus | SwarmbookError | None]:
     """Return each member's agent status by node, or the error if its node does not respond."""
 
-    def query(host: Host) -> AgentStatus | SwarmbookError | None:
+    fleet = book.fleet
+
+    def query(node: str) -> AgentStatus | SwarmbookError | None:
         try:
-            return host.ask(agent_status_probe(book.params, host.name), quiet=True)
+            return fleet[node].ask(agent_status_probe(book.params, node), quiet=True)
         except SwarmbookError as error:
             return error
 
-    return dict(book.fleet.each(query, book.params.members()))
+    return fan_out(query, {node: node for node in book.params.members()}, MAX_CONCURRENT_HOSTS)
 
 
 def current_writer(book: Book) -> str:
@@ -100,7 +102,9 @@ def published_endpoints(book: Book, role: str) -> Mapping[str, Endpoint]:
 def _address_for(book: Book, role: str) -> Address:
     params = book.params
     folder = book.cluster.folder
-    direct = list(published_endpoints(book, role).values())
+    endpoints = published_endpoints(book, role)
+    responding = book.ready(endpoints)
+    direct = [endpoints[node] for node in sorted(endpoints, key=lambda node: node not in responding)]
     first = direct[0] if direct else Endpoint(endpoint_name(params, role), 3306)
     password_file = folder / "secrets" / f"{params.mariadb_cluster_name}-password"
     # The value "generate" is not a password. It tells swarmbook to generate one.

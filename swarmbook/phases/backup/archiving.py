@@ -79,7 +79,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         )
         run.archive()
         rows = _archive_checks(book, run, time.monotonic() - started)
-        run.merge(all_members=len(members) == len(book.params.members()))
+        run.merge(all_members=len(members) == len(book.params.members()) and not book.params.without)
     publish_metric(book, node, BackupMetric.ARCHIVED, datetime.now(timezone.utc))
     return rows
 
@@ -171,7 +171,7 @@ def _archive_checks(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
     if before := [gap for gap in run.gaps() if gap[1] <= coverage.number]:
         rows.append(Check("here", "gaps before the last backup", wanted="none", seen=describe(before), ok=True))
     after = [gap for gap in run.gaps() if gap[1] > coverage.number]
-    absent = ", ".join(name for name in book.params.members() if name not in run.members)
+    absent = ", ".join(name for name in [*book.params.members(), *book.params.without] if name not in run.members)
     advice = "take another backup" + (f", or archive again when {absent} is back" if absent else "")
     return [
         *rows,
