@@ -73,6 +73,10 @@ class Catalog:
             self.snapshot = replace(self.snapshot, until=position)
         return has_work
 
+    def read_again(self, names: set[str]) -> None:
+        """Read these objects in the next update, although their files have not changed."""
+        self._unread |= {path for path, contents in self._contents.items() if not names.isdisjoint(contents.digests)}
+
     def _children_of(self, paths: set[str]) -> set[str]:
         """Return the tables whose foreign keys may have changed with these files."""
         if not paths:

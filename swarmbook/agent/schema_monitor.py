@@ -24,6 +24,8 @@ from swarmbook.agent.uncompared import Markers
 
 #: Seconds after a build in which the last member may not have read its new index yet.
 _INDEX_BUILD_MARGIN_S = 10.0
+#: Seconds in which every member notices a difference, and reads the object again.
+_CONFIRMATION_S = 8.0
 _IDLE_INTERVAL_S = 2.0
 _BUSY_INTERVAL_S = 1.0
 #: Seconds without a change after which the monitor closes its connection.
@@ -74,6 +76,8 @@ class SchemaMonitor:
         self._last_change = -math.inf
         self._last_index_build = -math.inf
         self._verdicts: dict[str, Verdict] = {}
+        self._read_again: dict[str, set[str]] = {}  # by bucket
+        self._differing_since: dict[str, float] = {}
         self._bucket_order = deque(BUCKETS)
         self.findings = Findings()
 
@@ -124,11 +128,16 @@ class SchemaMonitor:
             if ["0"] in self._server.query(f"SELECT IS_FREE_LOCK('{INDEX_BUILD_LOCK}');"):
                 self._last_index_build = time.monotonic()
         self._compare(self._catalog.snapshot)
-        names = sorted(name for verdict in self._verdicts.values() for name in verdict.differing)
-        differing = tuple(names[:_MAX_LISTED])
+        differing = tuple(self._confirmed_names()[:_MAX_LISTED])
         if differing != self.findings.differing:
             log(f"definitions that differ from the other members': {', '.join(differing) or 'none'}")
             self.findings = replace(self.findings, differing=differing)
+
+    def _confirmed_names(self) -> list[str]:
+        now = time.monotonic()
+        names = (name for verdict in self._verdicts.values() for name in verdict.differing)
+        self._differing_since = {name: self._differing_since.get(name, now) for name in names}
+        return sorted(name for name, since in self._differing_since.items() if now - since >= _CONFIRMATION_S)
 
     def _find_uncompared(self, position: int) -> None:
         self._markers.copy(peer.get("markers") for peer in self._peer_summaries().values())
@@ -146,6 +155,7 @@ class SchemaMonitor:
             return
         if all(digests[address] == snapshot.digest for address in addresses):
             self._verdicts.clear()
+            self._read_again.clear()
             return
         bodies = {
             address: peers.read_body(answer) for address, answer in peers.fetch(addresses, path="/schema").items()
@@ -168,16 +178,26 @@ class SchemaMonitor:
             different = [address for address, digests in peer_digests.items() if digests.get(number) != own_digest]
             if not different:
                 self._verdicts.pop(number, None)
+                self._read_again.pop(number, None)
                 continue
-            self._verdicts[number] = next_verdict(
-                self._verdicts.get(number, Verdict()),
-                snapshot.bucket(number, builds_index=self._builds_index),
-                self._fetch_buckets(different, number),
-                equal=len(peer_digests) - len(different),
-            )
+            own = snapshot.bucket(number, builds_index=self._builds_index)
+            others = self._fetch_buckets(different, number)
+            self._confirm(number, own, others)
+            last = self._verdicts.get(number, Verdict())
+            self._verdicts[number] = next_verdict(last, own, others, equal=len(peer_digests) - len(different))
             fetched += 1
             if fetched == _BUCKETS_PER_ROUND:
                 return
+
+    def _confirm(self, number: str, own: Bucket, others: Sequence[Bucket]) -> None:
+        """Read each object once more when it begins to differ, also on the members in the majority.
+
+        A definition can change while its file does not, as after an ALTER TABLE that fails because of a foreign key.
+        """
+        names = {name for other in others for name, digest in own.objects.items() if other.objects.get(name) != digest}
+        if new := names - self._read_again.get(number, set()):
+            self._catalog.read_again(new)
+        self._read_again[number] = names
 
     def _fetch_buckets(self, addresses: Sequence[str], number: str) -> list[Bucket]:
         answers = peers.fetch(addresses, path=f"/schema/{number}").values()
