@@ -24,6 +24,7 @@ from swarmbook.base.markup import tag
 from swarmbook.base.secrets import register_references
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
+from swarmbook.diagnosis.settling import settle_params
 from swarmbook.model.notebooks import RUN_VARIABLE, UserNotebook, reference
 from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
@@ -33,7 +34,6 @@ from swarmbook.params.names import LAB_FILE, adapt_examples
 from swarmbook.params.reading import runbook_params
 from swarmbook.params.standalone import is_standalone, runs_folder_name
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values
-from swarmbook.phases.node_selection import select_nodes
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.active_params import active_params
 
@@ -107,8 +107,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if file:
             _require_matching_cluster(file, params, changed, namespace)
             _show_parameters(path, file, params, changed)
-        if not headless and own is None and PHASES[phase].skips_missing_nodes:
-            params = select_nodes(params, [phase])
+        if not headless and own is None:
+            params = settle_params(params, [phase])
         book = Book(phase if own is None or phase in PHASES else own.reference, params, file=file)
         book.notebook = own
         book.checks_only = bool(headless and injected and injected["checks_only"])

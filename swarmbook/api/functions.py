@@ -15,6 +15,7 @@ from swarmbook.api.results import PlanResult, Run
 from swarmbook.api.session import Session
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import use_file, use_provider
+from swarmbook.diagnosis.settling import settle_params
 from swarmbook.model.notebooks import NotebookSelection, references
 from swarmbook.model.phases import PHASES
 from swarmbook.model.plan import Plan
@@ -25,7 +26,6 @@ from swarmbook.params.reading import load_with_values, with_launch_options
 from swarmbook.params.standalone import declared_cluster
 from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.params.without import without_nodes
-from swarmbook.phases.node_selection import select_nodes
 from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -101,7 +101,7 @@ def plan(
         numbers = selection.selected_notebooks(params, first, last, only)
     else:
         params, numbers = selection.for_command(command, params)
-    params = select_nodes(params, numbers)
+    params = settle_params(params, numbers)
     return PlanResult(**vars(plan_with_progress(params, numbers, Cluster(params.cluster))))
 
 

@@ -25,6 +25,7 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import current_file
 from swarmbook.base.terminal import say
 from swarmbook.base.text import format_count, shell_quoted
+from swarmbook.diagnosis.settling import settle_params
 from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.phases import PHASES, PhaseId
 from swarmbook.model.plan import Approval, Plan
@@ -35,7 +36,6 @@ from swarmbook.params import Params
 from swarmbook.params.launch import LaunchOptions
 from swarmbook.params.standalone import host_names, is_standalone
 from swarmbook.params.user_notebooks import read_user_notebook
-from swarmbook.phases.node_selection import select_nodes
 from swarmbook.record.approval_file import SignedApproval
 from swarmbook.record.approvals import missing_approval_reason, signatures_of
 from swarmbook.record.evidence import RunRecorder
@@ -100,7 +100,7 @@ class Session:
         # A plan and a resumed run keep the nodes that they have stored.
         if self.plan is not None or self.parent is not None:
             return self._run()
-        return replace(self, params=select_nodes(self.params, self.numbers))._run()
+        return replace(self, params=settle_params(self.params, self.numbers))._run()
 
     def _run(self) -> Run:
         # The runner's libraries load slowly, and many commands import this module without running a notebook.

@@ -186,6 +186,7 @@ class Code(str, Enum):
     REPOSITORY_LOCKED = "repository-locked"
     REPOSITORY_NOT_THERE = "repository-not-there"
     REPOSITORY_PASSWORD = "repository-password"  # noqa: S105 - a code, not a secret
+    REPLAY_FAILED = "replay-failed"
     RESTORE_NO_ROOM = "restore-no-room"
     SNAPSHOT_DAMAGED = "snapshot-damaged"
     SNAPSHOT_OF_ANOTHER = "snapshot-of-another"

@@ -885,10 +885,18 @@ snapshot-of-another-series:
 snapshot-damaged:
   title: A snapshot is damaged
   codes: [snapshot-damaged]
-  means: The snapshot is truncated, has a wrong checksum, or could not be prepared or replayed. The members were not stopped, the database was not changed, and the downloaded files were removed.
+  means: The snapshot is truncated, has a wrong checksum, or could not be prepared. The members were not stopped, the database was not changed, and the downloaded files were removed.
   fix: |
     Choose a different snapshot, and repeat the restore with `--snapshot ID`. To check for further damage, run `restic -r REPOSITORY check --read-data`.
   test: tests/live/test_backup.py::test_a_damaged_snapshot_does_not_touch_the_database
+
+replay-failed:
+  title: An archived transaction could not be replayed
+  codes: [replay-failed]
+  means: The backup and the archive were read completely, but the server rejected a transaction. The data of the member that was backed up may have differed from the others', or the transaction needs a plugin or setting that is no longer in `mariadb_settings`. The database was not changed.
+  fix: |
+    Restore the missing setting, or repeat the restore with the `--to` option that the error names. If the cluster is running, take a new backup.
+  test: tests/live/test_bad_day.py::test_a_test_restore_finds_rows_that_the_archive_lacks
 
 moment-outside:
   title: The point in time is outside the archive

@@ -39,7 +39,9 @@ _ARCHIVE_TIMEOUT_S = 50
 @with_parameters
 @with_skip_nodes_option
 @click.option(
-    "--verify", is_flag=True, help="Run a test restore and read every table.  [default: the backup_verify parameter]"
+    "--verify",
+    is_flag=True,
+    help="Run a test restore, which also replays the archive.  [default: the backup_verify parameter]",
 )
 @click.option(
     "--maintain",
@@ -204,8 +206,8 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     "target",
     metavar="MOMENT",
     help=(
-        "Point in time to restore to: an ISO 8601 time, in UTC unless it has an offset, or the GTID of the last "
-        "transaction to include.  [default: the restore_to parameter, or the time of the snapshot]"
+        "Point in time to restore to: an ISO 8601 time, in UTC unless it has an offset, the GTID of the last "
+        "transaction to include, or `latest` for the end of the archive.  [default: the restore_to parameter, or the time of the snapshot]"
     ),
 )
 @click.option(
@@ -239,7 +241,7 @@ def restore(
     the restored data (notebooks 27, 07 and 08).
 
     With --to, the command restores the last backup before the given time, and replays the archived binary logs up to
-    that time.
+    that time. Without --to, it restores only the backup, and first says how many archived commits that leaves out.
 
     With --only, one database or table is restored into a new database. Nothing is replaced, and the cluster keeps
     serving (notebook 12).

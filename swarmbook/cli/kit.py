@@ -34,7 +34,15 @@ from swarmbook.cli.shipped import copy_to
 from swarmbook.components.backup.repository import contents_to_restore, repository_address, require_unambiguous_latest
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.phases import PhaseId
-from swarmbook.model.pitr import Refusal, coverage_of, format_time, parse_target
+from swarmbook.model.pitr import (
+    Obstacle,
+    RecoveryTarget,
+    Refusal,
+    coverage_of,
+    end_of_archive,
+    format_time,
+    parse_target,
+)
 from swarmbook.model.registry import Kind, phase_numbers
 from swarmbook.model.rundir import home
 from swarmbook.model.snapshots import Snapshot, select_snapshot
@@ -171,31 +179,35 @@ def _checked_target(params: Params, original: str) -> str:
     if wanted != "latest":
         return ""
     require_unambiguous_latest(backup, contents.snapshots)
-    return _end_of_archive(backup, contents)
+    return _end_of_archive(backup, contents, params.backup_repository)
 
 
-def _end_of_archive(backup: Snapshot, contents: Contents) -> str:
+def _end_of_archive(backup: Snapshot, contents: Contents, repository: str = "") -> str:
     """Return the latest target that can be restored from a backup; empty if it has no binary logs.
 
     Raises:
+        UsageError: The end of the archive cannot be restored.
         OutOfOrder: The archive has commits that the backup lacks, but they are dated before it. Either a clock was
             wrong, or the cluster discarded those commits.
     """
+    from swarmbook.phases.restore.step import unreachable_target_error
+
     segments = contents.segments
     coverage = next(iter(coverage_of([backup], segments, backup.owner)), None)
     if coverage is None:
         return ""
-    if coverage.segments:
-        return coverage.latest
-    own = [each for each in segments if (each.owner, each.history) == (backup.owner, backup.history)]
-    if not own or own[-1].position <= coverage.number:
-        return ""
-    last = own[-1]
+    end = end_of_archive(contents.snapshots, segments, backup.owner)
+    if not isinstance(end, Refusal):
+        return end if coverage.segments else ""
+    if end.obstacle is not Obstacle.MISDATED:
+        raise unreachable_target_error(end, RecoveryTarget(), backup.owner, repository, option="-p restore_to=")
+    own = [each for each in segments if (each.owner, each.timeline) == (backup.owner, backup.timeline)]
+    last = max(own, key=lambda each: each.position)
     options = []
     bases = coverage_of(contents.snapshots, own, backup.owner)
     if any(base.segments and base.last >= last.position for base in bases):
-        end = format_time(last.until or last.time)
-        options.append(f"with -p restore_to='{end}' to replay those commits on an earlier backup")
+        until = format_time(last.until or last.time)
+        options.append(f"with -p restore_to='{until}' to replay those commits on an earlier backup")
     options.append(f"with -p restore_to='{coverage.latest}' to omit those commits")
     raise OutOfOrder(
         "the latest backup is dated after commits that it lacks; a clock may have been wrong",

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any
 
-from swarmbook.model.snapshots import Snapshot, snapshots_with_tag
+from swarmbook.model.snapshots import Snapshot, snapshots_with_tag, timeline_of
 
 #: The restic tag that marks a snapshot as a segment of the archive.
 SEGMENT_TAG = "swarmbook-binlog"
@@ -51,6 +51,8 @@ class Segment:
         replicated_gtids: The last GTIDs that the cluster had received as a standby at ``until``.
         merged: Whether it combines several earlier segments, which can therefore be removed.
         scheduled: Whether the backup scheduler of ``member`` stored it. Its index then comes from that member alone.
+        chain: See :func:`~swarmbook.model.snapshots.timeline_of`.
+        fingerprint: A hash of the contents of the last transaction in ``span``; empty if it is unknown.
     """
 
     id: str
@@ -68,6 +70,13 @@ class Segment:
     replicated_gtids: str = ""
     merged: bool = False
     scheduled: bool = False
+    chain: int = 0
+    fingerprint: str = ""
+
+    @property
+    def timeline(self) -> str:
+        """See :func:`~swarmbook.model.snapshots.timeline_of`."""
+        return timeline_of(self.history, self.chain)
 
     @property
     def short_id(self) -> str:
@@ -102,6 +111,8 @@ def tags_of(segment: Segment) -> list[str]:
         "followed": segment.replicated_gtids.replace(",", ";"),
         "merged": int(segment.merged),
         "scheduled": int(segment.scheduled),
+        "chain": segment.chain,
+        "fingerprint": segment.fingerprint,
     }
     return [SEGMENT_TAG, *(f"{key}={value}" for key, value in values.items() if value)]
 
@@ -142,6 +153,8 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
         replicated_gtids=tags.get("followed", "").replace(";", ","),
         merged="merged" in tags,
         scheduled="scheduled" in tags,
+        chain=int(tags.get("chain", 0)),
+        fingerprint=tags.get("fingerprint", ""),
     )
 
 
@@ -172,7 +185,7 @@ def superseded_segments(segments: Sequence[Segment]) -> list[Segment]:
     times = [segment.time for segment in merged]
 
     def repeats(whole: Segment, part: Segment) -> bool:
-        if not (whole.since and whole.until and part.since and part.until) or whole.history != part.history:
+        if not (whole.since and whole.until and part.since and part.until) or whole.timeline != part.timeline:
             return False
         logs = part.span is None or not missing_spans([whole], part.span[0] - 1, part.span[1])
         return logs and whole.since <= part.since and part.until <= whole.until

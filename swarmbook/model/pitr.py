@@ -21,27 +21,29 @@ from swarmbook.model.archive import (
     read_index,
 )
 from swarmbook.model.gtids import gtids_ahead_of
-from swarmbook.model.snapshots import Snapshot, in_commit_order, retained_snapshots
+from swarmbook.model.snapshots import Snapshot, in_commit_order, retained_snapshots, select_snapshot
 
 _TIME = (
     "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
     " ?(?:Z|UTC|([+-])([0-9]{2})(?::?([0-5][0-9]))?)?"
 )
 _GTID = "(?:GTID )?([0-9]{1,10}-[0-9]{1,10})-([0-9]{1,19})(?:@([0-9a-f]{8}))?"
+#: The target that stands for the end of the archive.
+LATEST = "latest"
 #: Matches every accepted form of a restore target. swarmbook prints a target as a time followed by a GTID; in that
 #: form, the GTID takes precedence.
-TARGET_PATTERN = f"(?:{_TIME}|(?:{_TIME}, )?{_GTID})"
+TARGET_PATTERN = f"(?:{LATEST}|{_TIME}|(?:{_TIME}, )?{_GTID})"
 
 
 @dataclass(frozen=True)
 class RecoveryTarget:
-    """The target of a restore: a time or a transaction.
+    """The target of a restore: a time, a transaction, or the end of the archive if it has neither.
 
     Args:
         at: The time. Transactions committed in this second or later are left out.
         source: Domain and server of the transaction's GTID.
         number: The number of the last transaction to include.
-        history: A prefix of the cluster UUID. It is needed if the same GTID occurs under several UUIDs.
+        history: A prefix of the timeline. It is needed if the same GTID occurs in several timelines.
     """
 
     at: datetime | None = None
@@ -50,7 +52,9 @@ class RecoveryTarget:
     history: str = ""
 
     def __str__(self) -> str:
-        return format_time(self.at) if self.at else f"{self.source}-{self.number}@{self.history}".rstrip("@")
+        if self.at:
+            return format_time(self.at)
+        return f"{self.source}-{self.number}@{self.history}".rstrip("@") if self.source else LATEST
 
     @property
     def slug(self) -> str:
@@ -71,11 +75,14 @@ def parse_target(text: str) -> RecoveryTarget:
         (812, '2026-11-28 14:03:07 UTC')
 
     Args:
-        text: An ISO 8601 time, which is UTC unless it has an offset, or a GTID. Fractions of a second are dropped.
+        text: An ISO 8601 time, which is UTC unless it has an offset, a GTID, or ``latest``. Fractions of a second
+            are dropped.
 
     Raises:
-        ValueError: The text is neither.
+        ValueError: The text is none of these.
     """
+    if text == LATEST:
+        return RecoveryTarget()
     if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # do not parse a date, such as 2026-11-28, as a GTID
         raise ValueError("a date needs a time of day")
     if match := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
@@ -135,6 +142,7 @@ class Obstacle(str, Enum):
     UNRECORDED = "no member recorded the cluster's position at that second"
     CLOCKS = "the members recorded different positions for that second; their clocks may have differed"
     STANDBY = "the cluster received transactions as a standby after the preceding backup, and they cannot be replayed"
+    MISDATED = "the latest backup is dated after archived commits that it lacks; a clock may have been wrong"
     AMBIGUOUS = (
         "the GTID is not archived in the latest history, but an earlier history has a transaction with that GTID"
     )
@@ -162,7 +170,7 @@ class Coverage:
         base: The backup.
         number: The number of its last transaction.
         source: Domain and server of the GTIDs.
-        segments: The segments with the backup's cluster UUID that were stored after the backup began.
+        segments: The segments of the backup's timeline that continue it.
     """
 
     base: Snapshot
@@ -195,13 +203,22 @@ class Coverage:
     @property
     def latest(self) -> str:
         """The latest target that can be restored."""
+        return self._format_target(*self._latest_point)
+
+    @property
+    def latest_time(self) -> datetime:
+        """The time of :attr:`latest`."""
+        return self._latest_point[0]
+
+    @property
+    def _latest_point(self) -> tuple[datetime, int]:
         own = [segment for segment in self.segments if not self.lacks_replicated_gtids(segment.replicated_gtids)]
         ends = [(segment.until, segment.position) for segment in own if segment.until and segment.position <= self.last]
         until, number = max([(self.base.completed_at, self.number), *ends], key=lambda each: (each[1], each[0]))
-        return self._format_target(until, self.last if len(own) == len(self.segments) else number)
+        return until, self.last if len(own) == len(self.segments) else number
 
     def _format_target(self, when: datetime, number: int) -> str:
-        return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
+        return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.timeline[:8]}"
 
     def lacks_replicated_gtids(self, gtids: str) -> bool:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
@@ -240,15 +257,39 @@ def coverage_of(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owne
     found = []
     owned = [segment for segment in segments if segment.owner == owner]
     for base in snapshots:
-        own = [segment for segment in owned if segment.history == base.history]
+        own = [segment for segment in owned if segment.timeline == base.timeline]
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
         number = last_seqno_of(base, source) if source else None
-        if base.complete and base.owner == owner and base.history and number is not None:
-            # Ignore segments that are older than the backup. If such a segment has higher transaction numbers than the
-            # backup, version 0.1.0 discarded those transactions and reused their numbers.
-            later = tuple(segment for segment in own if segment.source == source and segment.time >= base.time)
+        if base.complete and base.owner == owner and base.timeline and number is not None:
+            later = tuple(segment for segment in own if segment.source == source and _continues(segment, base, number))
             found.append(Coverage(base, number, source, later))
     return found
+
+
+def _continues(segment: Segment, base: Snapshot, number: int) -> bool:
+    # Without a chain, an older segment with higher numbers may hold transactions that the cluster has discarded.
+    return segment.time >= base.time or (segment.chain > 0 and segment.position > number)
+
+
+def latest_coverage(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owner: str) -> Coverage | None:
+    """Return the coverage of the latest backup, or None if there is no backup or it has no GTID."""
+    backup = select_snapshot(snapshots, LATEST, owner)
+    return next(iter(coverage_of([backup], segments, owner)), None) if backup else None
+
+
+def end_of_archive(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owner: str) -> str | Refusal:
+    """Return the target that includes every archived transaction, or the reason why a restore cannot reach it."""
+    coverage = latest_coverage(snapshots, segments, owner)
+    if coverage is None:
+        return Refusal(Obstacle.NO_GTID if select_snapshot(snapshots, LATEST, owner) else Obstacle.NO_BACKUP)
+    if coverage.gap:
+        return coverage.refusal_beyond_end()
+    if any(coverage.lacks_replicated_gtids(segment.replicated_gtids) for segment in coverage.segments):
+        return Refusal(Obstacle.STANDBY, coverage.latest)
+    own = (segment for segment in segments if (segment.owner, segment.timeline) == (owner, coverage.base.timeline))
+    if any(segment.position > coverage.end for segment in own):
+        return Refusal(Obstacle.MISDATED, coverage.latest)
+    return coverage.latest
 
 
 def plan_restore(
@@ -262,6 +303,11 @@ def plan_restore(
 
     The other arguments are as in :func:`coverage_of`. ``index_of`` reads the commit index of a segment.
     """
+    if str(target) == LATEST:
+        end = end_of_archive(snapshots, segments, owner)
+        if isinstance(end, Refusal):
+            return end
+        target = parse_target(end)
     coverages = coverage_of(snapshots, segments, owner)
     if target.at is None:
         return _plan_to_gtid(target, coverages)
@@ -281,7 +327,7 @@ def plan_restore(
     ends = [segment.position for segment in coverage.segments if segment.until and segment.until >= at]
     if not ends:
         return coverage.refusal_beyond_end()
-    if any(segment.since and segment.since <= at and segment.history == coverage.base.history for segment in owned):
+    if any(segment.since and segment.since <= at and segment.timeline == coverage.base.timeline for segment in owned):
         return Refusal(
             Obstacle.UNRECORDED,
             replace(
@@ -297,8 +343,8 @@ def _plan_to_indexed_time(
     at: datetime, coverages: Sequence[Coverage], covering: Sequence[Segment], index_of: Callable[[Segment], bytes]
 ) -> RestorePlan | Refusal:
     second = int(at.timestamp())
-    history = covering[-1].history
-    covering = [segment for segment in covering if segment.history == history]
+    history = covering[-1].timeline
+    covering = [segment for segment in covering if segment.timeline == history]
     index = read_index(b"".join(map(index_of, covering)))
     if clocks_disagree(index, second):
         return Refusal(Obstacle.CLOCKS)
@@ -308,7 +354,7 @@ def _plan_to_indexed_time(
         return Refusal(
             Obstacle.UNRECORDED, format_time(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else ""
         )
-    own = [coverage for coverage in coverages if coverage.base.history == history]
+    own = [coverage for coverage in coverages if coverage.base.timeline == history]
     usable = [coverage for coverage in own if coverage.number <= number and coverage.base.completed_at <= at]
     # Fall back to a backup that ended after the target time, if its last transaction number shows that it has no later
     # commit. A standby's backups are excluded, because its transaction numbers do not count replicated transactions.
@@ -326,7 +372,7 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     own = [
         candidate
         for candidate in coverages
-        if candidate.source == target.source and candidate.base.history.startswith(target.history)
+        if candidate.source == target.source and candidate.base.timeline.startswith(target.history)
     ]
     if not own:
         return Refusal(Obstacle.UNKNOWN, coverages[-1].latest if coverages else "")
@@ -339,10 +385,10 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     others = [
         candidate
         for candidate in usable
-        if candidate.base.history != usable[-1].base.history and target.number <= candidate.last
+        if candidate.base.timeline != usable[-1].base.timeline and target.number <= candidate.last
     ]
     if isinstance(plan, Refusal) and others:
-        return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.history[:8])))
+        return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.timeline[:8])))
     return plan
 
 
@@ -359,7 +405,7 @@ def expired_by_policy(
     for coverage in coverage_of(own, segments, owner):
         if not any(segment.time >= start for segment in coverage.segments):
             continue
-        last = needed[-1] if needed and needed[-1].base.history == coverage.base.history else None
+        last = needed[-1] if needed and needed[-1].base.timeline == coverage.base.timeline else None
         if last and coverage.base.completed_at <= start:
             needed[-1] = coverage
         # Keep one backup per day. Otherwise every restore would start from the same old backup, and the segments after

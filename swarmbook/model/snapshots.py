@@ -7,6 +7,7 @@ append-only.
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -35,6 +36,17 @@ _PERIOD_FORMATS = {
 _MAX_TAG_LENGTH = 1000
 
 
+def timeline_of(history: str, chain: int) -> str:
+    """Return the ID of a sequence of transactions in which no number is used twice.
+
+    Args:
+        history: The Galera cluster UUID.
+        chain: It starts at 1, and increases whenever the cluster is found rolled back under the same UUID. It is 0 in
+            the entries of releases up to 0.4.0, which belong to the first chain.
+    """
+    return history if chain <= 1 else hashlib.sha256(f"{history} {chain}".encode()).hexdigest()
+
+
 @dataclass(frozen=True)
 class Snapshot:
     """One backup.
@@ -52,6 +64,8 @@ class Snapshot:
         marker: The restic ID of the completion marker.
         source: Domain and server of the cluster's own GTIDs.
         replicated_gtids: The last GTIDs that the cluster had received as a standby when the backup began.
+        chain: See :func:`timeline_of`.
+        fingerprint: A hash of the contents of its last transaction; empty if it is unknown.
     """
 
     id: str
@@ -69,6 +83,8 @@ class Snapshot:
     marker: str = ""
     source: str = ""
     replicated_gtids: str = ""
+    chain: int = 0
+    fingerprint: str = ""
 
     @property
     def contained_gtids(self) -> str:
@@ -94,6 +110,11 @@ class Snapshot:
     def history(self) -> str:
         """The Galera cluster UUID at the time of the backup."""
         return self.position.partition(":")[0]
+
+    @property
+    def timeline(self) -> str:
+        """See :func:`timeline_of`."""
+        return timeline_of(self.history, self.chain)
 
     @property
     def completed_at(self) -> datetime:
@@ -122,6 +143,8 @@ def tags_of(snapshot: Snapshot) -> list[str]:
         "token": snapshot.token,
         "source": snapshot.source,
         "followed": snapshot.replicated_gtids.replace(",", ";"),
+        "chain": snapshot.chain or "",
+        "fingerprint": snapshot.fingerprint,
     }
     return [BACKUP_TAG, *(f"{key}={value}" for key, value in values.items() if value != "")]
 
@@ -181,6 +204,8 @@ def _parse_snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Sna
         marker="",
         source=values.get("source", ""),
         replicated_gtids=values.get("followed", "").replace(";", ","),
+        chain=int(values.get("chain", 0)),
+        fingerprint=values.get("fingerprint", ""),
     )
 
 
@@ -205,7 +230,7 @@ def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     places: dict[tuple[str, str], list[int]] = {}
     for place, backup in enumerate(snapshots):
         if backup.token and re.fullmatch(r"[^:]+:[0-9]+", backup.position):
-            places.setdefault((backup.owner, backup.history), []).append(place)
+            places.setdefault((backup.owner, backup.timeline), []).append(place)
     ordered = list(snapshots)
     for by_time in places.values():
         by_position = sorted(by_time, key=lambda place: int(snapshots[place].position.partition(":")[2]))
@@ -238,7 +263,7 @@ def possibly_later_backup(latest: Snapshot, snapshots: Sequence[Snapshot], now: 
         return None
     last = past[-1]
     if latest.time > now:
-        return last if last.history != latest.history else None
+        return last if last.timeline != latest.timeline else None
     return last if last.time > latest.completed_at else None
 
 

@@ -122,7 +122,7 @@ RestoreTarget = Annotated[
     str,
     string_constraints(
         f"^{TARGET_PATTERN}?$",
-        "a time such as 2026-11-28 14:03:07 (UTC) or 2026-11-28T15:03:07+01:00, a GTID such as 41234-41234-812, or empty",
+        "a time such as 2026-11-28 14:03:07 (UTC) or 2026-11-28T15:03:07+01:00, a GTID such as 41234-41234-812, latest, or empty",
         100,
     ),
 ]

@@ -478,7 +478,7 @@ class Params(BaseModel):
     restore_to: RestoreTarget = _param(
         "",
         "12 13 27",
-        "point in time to restore to, as an ISO 8601 time (UTC unless it has an offset) or a GTID; empty: restore the backup without replaying binary logs",
+        "point in time to restore to, as an ISO 8601 time (UTC unless it has an offset), a GTID, or latest for the end of the archive; empty: restore the backup without replaying binary logs",
     )
     restore_cluster: OptionalName = _param(
         "",

@@ -47,10 +47,10 @@ from swarmbook.state.pki import Purpose
 __all__ = ["Report", "deploy", "report_of"]
 
 _LOGIN = "swarmbook_backup"
-_PRIVILEGES = "RELOAD, PROCESS, LOCK TABLES, BINLOG MONITOR"
-_PURGE_PRIVILEGE_QUERY = (
-    "SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES "  # noqa: S608 - constants
-    f"WHERE GRANTEE = '''{_LOGIN}''@''%''' AND PRIVILEGE_TYPE = 'BINLOG ADMIN'"
+_PRIVILEGES = ("RELOAD", "PROCESS", "LOCK TABLES", "BINLOG MONITOR", "SELECT")
+_PRIVILEGES_QUERY = (
+    "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES "  # noqa: S608 - constants
+    f"WHERE GRANTEE = '''{_LOGIN}''@''%'''"
 )
 
 
@@ -95,7 +95,7 @@ class _CurrentState(StackState):
     account: Logins | None = None
     reports: Mapping[str, Report] = field(default_factory=dict)
     backups: int = 0
-    may_purge: bool = False
+    privileges: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -138,7 +138,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             account=account,
             reports=_reports(book),
             backups=sum(each.complete for each in contents.snapshots) if contents else 0,
-            may_purge=book.fleet[account.node].ask(_purge_privilege_probe(account.container), quiet=True),
+            privileges=book.fleet[account.node].ask(_privileges_probe(account.container), quiet=True),
         )
 
     def want(self, book: Book, seen: _CurrentState) -> _DesiredState:
@@ -181,7 +181,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         repository = seen.repository or params.backup_repository
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, repository=repository)]
         can_log_in = account is not None and not account.locked and account.hashes == {wanted.password_hash}
-        if not can_log_in or seen.may_purge != bool(params.mariadb_binlog_max_mb):
+        if not can_log_in or seen.privileges != set(_required_privileges(params)):
             changes.append(Change("cluster", Action.LOGIN, user=_LOGIN, method="a password over TLS, to take backups"))
         if surplus := sorted(set(seen.specs) - {*params.members(), *params.without}):
             changes.append(Change("cluster", Action.REMOVE_SERVICES, names=tuple(f"{name}_{node}" for node in surplus)))
@@ -194,9 +194,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         if todo.take(Action.LOGIN):
             assert seen.account is not None
             authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.password_hash}' REQUIRE SSL"
-            privileges = _PRIVILEGES
-            if wanted.params.mariadb_binlog_max_mb:
-                privileges += ", BINLOG ADMIN"
+            privileges = ", ".join(_required_privileges(wanted.params))
             sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication};\nGRANT {privileges} ON *.* TO {_LOGIN};\n"
             run_as_root(book.fleet[seen.account.node], seen.account.container, sql)
         new_nodes = [node for node in wanted.params.members() if node not in seen.labelled_nodes]
@@ -279,9 +277,13 @@ def _read_backup_account(book: Book, members: list[str]) -> Logins:
     raise OutOfOrder("backups cannot be scheduled, because no member is serving", next="swarmbook run PARAMS --from 07")
 
 
-def _purge_privilege_probe(container: str) -> Probe[bool]:
-    script = sh("@!{query} | as count", query=sql_command(container, _PURGE_PRIVILEGE_QUERY))
-    return Probe(script, lambda facts: "1" in facts["count"])
+def _required_privileges(params: Params) -> tuple[str, ...]:
+    return (*_PRIVILEGES, "BINLOG ADMIN") if params.mariadb_binlog_max_mb else _PRIVILEGES
+
+
+def _privileges_probe(container: str) -> Probe[frozenset[str]]:
+    script = sh("@!{query} | as privileges", query=sql_command(container, _PRIVILEGES_QUERY))
+    return Probe(script, lambda facts: frozenset(line(name) for name in facts["privileges"] if name))
 
 
 def _reports(book: Book) -> Mapping[str, Report]:

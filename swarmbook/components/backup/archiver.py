@@ -21,6 +21,7 @@ from swarmbook.components.backup.logs import (
     Member,
     binlogs_probe,
     cluster_replicated_gtids,
+    fingerprint_probe,
     logs_for_gap,
     stream_index_command,
     stream_logs_command,
@@ -54,7 +55,7 @@ class Source(Protocol):
         """Run a script on the member's files and stream its output, or raise :func:`unreadable_logs_error`."""
 
 
-def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int) -> list[Coverage]:
+def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int, timeline: str) -> list[Coverage]:
     """Return the backups from which the archived logs can be replayed, oldest first.
 
     The list is empty if none is usable.
@@ -63,8 +64,9 @@ def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int) 
         coverages: All backups of the cluster, oldest first.
         log: The cluster's position.
         days: The parameter ``archive_days``.
+        timeline: The timeline that the cluster continues.
     """
-    own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]
+    own = [each for each in coverages if (each.base.timeline, each.source) == (timeline, log.source)]
     highest = max(log.used, log.number)
     if not own or own[-1].end > highest:
         return []
@@ -104,6 +106,10 @@ class ArchiveRun:
             gaps += missing_spans([*coverage.segments, *self.new_segments], coverage.number, end)
         return gaps
 
+    def updated_coverages(self) -> list[Coverage]:
+        """Return the backups' coverages, including the segments of this run."""
+        return [replace(each, segments=(*each.segments, *self.new_segments)) for each in self.coverages]
+
     def archive(self) -> None:
         """Store the logs and the index that the archive lacks."""
         ends = (segment.until for segment in self.coverages[0].segments if segment.since and segment.until)
@@ -117,7 +123,8 @@ class ArchiveRun:
         """
         log = self.log
         index = self._index(since)
-        bare = replace(self.template, time=_now(), history=log.history, source=log.source)
+        chain = max(self.coverages[-1].base.chain, 1)
+        bare = replace(self.template, time=_now(), history=log.history, source=log.source, chain=chain)
         # The first segment of a run carries the commit index. Store that segment even if there are no new commits,
         # because its index proves that nothing was committed in that time.
         head = replace(
@@ -234,7 +241,10 @@ class ArchiveRun:
             span = max(span[0], contents.span[0]), span[1]
         member = f"{self.template.database}-{node}"
         size = sum(each.size for each in logs)
-        segment = replace(segment, time=_now(), member=member, span=span, size=size)
+        # The last log of an idle member can be empty.
+        last_log = next(each for each in reversed(logs) if each.before < span[1])
+        fingerprint = self.source.ask(node, fingerprint_probe(self.members[node], last_log.name, span[1]))
+        segment = replace(segment, time=_now(), member=member, span=span, size=size, fingerprint=fingerprint)
         if first := self.restic.save(segment.cluster, tags_of(segment), SEGMENT_FILE, copy).first_selected:
             self.oldest = min(first[1], self.oldest or first[1])
         return segment

@@ -19,7 +19,8 @@ from swarmbook.model.gtids import highest_seqno, replicated_gtids
 
 #: The first file of a segment, which holds its part of the commit index.
 _INDEX_FILE_NAME = "commit-index"
-_MAGIC = b"\xfebin"
+#: The first bytes of a binary log or a relay log.
+MAGIC = b"\xfebin"
 _TAR_BLOCK_BYTES = 512
 #: Event header: timestamp, type, server ID, length, end position, flags.
 _EVENT_HEADER = struct.Struct("<IBIIIH")
@@ -83,7 +84,6 @@ class StreamContents:
         first_excluded: The first transaction after the selected range.
         preceding_start: The start time of the transaction just before the selected range, if the stream holds it.
         replicated_gtids: The last GTIDs that the cluster had received as a standby by the end of the selected range.
-        other_domain_gtids: The highest GTID of every other domain that the logs mention.
     """
 
     size: int
@@ -95,7 +95,6 @@ class StreamContents:
     first_excluded: tuple[int, datetime] | None = None
     preceding_start: datetime | None = None
     replicated_gtids: str = ""
-    other_domain_gtids: tuple[str, ...] = ()
 
 
 def index_file(text: bytes) -> bytes:
@@ -126,6 +125,7 @@ class Reader:
         through: The selected range ends with this number.
         before: The selected range ends before the first transaction that started in this second or later.
         on_statement: Called for each statement in the selected range.
+        keeps_events: Keep the events of the selected range for :meth:`take_events`.
     """
 
     def __init__(
@@ -136,7 +136,11 @@ class Reader:
         through: int = 1 << 64,
         before: datetime | None = None,
         on_statement: Callable[[Statement], None] | None = None,
+        keeps_events: bool = False,
     ) -> None:
+        self._keeps_events = keeps_events
+        self._events = bytearray()
+        self._keeps_skipped_bytes = False
         self._source = source
         self._after = after
         self._through = through
@@ -170,7 +174,10 @@ class Reader:
         while offset < len(chunk):
             if self._requested < 0:
                 taken = min(-self._requested, len(chunk) - offset)
-                self._checksum = zlib.crc32(view[offset : offset + taken], self._checksum)
+                skipped = view[offset : offset + taken]
+                self._checksum = zlib.crc32(skipped, self._checksum)
+                if self._keeps_skipped_bytes:
+                    self._events += skipped
                 offset += taken
                 self._requested += taken
                 if not self._requested:
@@ -183,6 +190,12 @@ class Reader:
                 data = bytes(self._buffer)
                 self._buffer.clear()
                 self._advance(data)
+
+    def take_events(self) -> bytes:
+        """Return the bytes of the selected events since the last call. Each log's format description is included."""
+        events = bytes(self._events)
+        self._events.clear()
+        return events
 
     def end(self) -> StreamContents:
         """Return the stream's contents, or raise InvalidStream if it is truncated."""
@@ -198,7 +211,6 @@ class Reader:
             first_excluded=_with_datetime(self._first_excluded),
             preceding_start=_to_datetime(self._preceding_start) if self._preceding_start is not None else None,
             replicated_gtids=replicated_gtids(",".join(self._replicated.values()), self._source),
-            other_domain_gtids=tuple(self._other_domains.values()),
         )
 
     def _advance(self, data: bytes) -> None:
@@ -235,10 +247,11 @@ class Reader:
                 raise InvalidStream("unexpected data after the end of the stream")
 
     def _parse_log(self, name: str, size: int) -> _Parser:
-        if size < len(_MAGIC) or (yield len(_MAGIC)) != _MAGIC:
+        if size < len(MAGIC) or (yield len(MAGIC)) != MAGIC:
             raise InvalidStream(f"{name} has no binary log header; it may be encrypted")
-        remaining = size - len(_MAGIC)
+        remaining = size - len(MAGIC)
         has_checksum = False
+        self._selected = False
         while remaining:
             if remaining < _EVENT_HEADER.size:
                 raise InvalidStream(f"{name} ends in the middle of an event")
@@ -254,11 +267,15 @@ class Reader:
                 # The last bytes of this event (the format description) show whether the log's events have checksums.
                 # The event's own checksum is not verified, because it does not match while the server has the file
                 # open.
-                has_checksum = (yield content)[-_CHECKSUM_SIZE - 1] == 1
+                description = yield content
+                has_checksum = description[-_CHECKSUM_SIZE - 1] == 1
+                if self._keeps_events:
+                    self._events += head + description
                 continue
             tail = _CHECKSUM_SIZE if has_checksum else 0
             self._checksum = zlib.crc32(head)
             read = 0
+            data = b""
             if kind in (_GTID_KIND, _LIST_KIND) or (self._selected and self._on_statement and kind in _STATEMENT_KINDS):
                 read = min(content - tail, _MAX_PARSED_EVENT_BYTES)
                 data = yield read
@@ -267,11 +284,18 @@ class Reader:
                     self._handle_event(kind, timestamp, server, data)
                 except (struct.error, zlib.error, IndexError):
                     raise InvalidStream(f"{name} has a malformed event of type {kind}") from None
+            is_kept = self._keeps_events and self._selected
+            if is_kept:
+                self._events += head + data
+            self._keeps_skipped_bytes = is_kept
             yield read + tail - content
+            self._keeps_skipped_bytes = False
             if has_checksum:
-                expected = self._checksum
-                if int.from_bytes((yield _CHECKSUM_SIZE), "little") != expected:
+                checksum = yield _CHECKSUM_SIZE
+                if int.from_bytes(checksum, "little") != self._checksum:
                     raise InvalidStream(f"checksum mismatch in an event in {name}")
+                if is_kept:
+                    self._events += checksum
 
     def _handle_event(self, kind: int, timestamp: int, server: int, body: bytes) -> None:
         if kind == _GTID_KIND:

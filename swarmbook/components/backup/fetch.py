@@ -9,13 +9,11 @@ from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, SwarmbookError, UsageError, WaitTimeout, WorldError
 from swarmbook.base.secrets import mask
-from swarmbook.base.text import describe_progress, shell_quoted
+from swarmbook.base.text import describe_progress
 from swarmbook.book.book import Book
-from swarmbook.components.backup import binlog
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, prepare_command, required_space
 from swarmbook.components.backup.pipes import MYSQL_UID, stream_into_pipe
-from swarmbook.components.backup.restic import BACKUP_FILE, SEGMENT_FILE, Restic
-from swarmbook.model.archive import Segment
+from swarmbook.components.backup.restic import BACKUP_FILE, Restic
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.channel import CommandStreams, Output
 from swarmbook.ssh.commands import Script, sh
@@ -184,38 +182,6 @@ def _validated_stream(restic: Restic, snapshot: Snapshot, stall_s: float) -> Ite
         raise damaged_snapshot_error(snapshot, str(error)) from None
 
 
-def stream_segment(
-    restic: Restic, segment: Segment, reader: binlog.Reader, stall_s: float | None = None
-) -> Iterator[bytes]:
-    """Stream a segment of the archive through a reader.
-
-    Raises:
-        WorldError: The segment is damaged or truncated.
-    """
-    try:
-        for data in restic.stream(segment.id, SEGMENT_FILE, stall_s):
-            reader.feed(data)
-            yield data
-        reader.end()
-    except binlog.InvalidStream as error:
-        raise WorldError(
-            f"the archive segment {segment.short_id} is damaged; the database was not changed",
-            where=f"snapshot {segment.short_id}",
-            wanted="complete binary logs",
-            seen=str(error),
-            next=f"remove it with: restic -r {shell_quoted(restic.repository)} forget {segment.short_id}; "
-            "then fetch the logs again from the members: swarmbook archive PARAMS",
-            code=Code.SNAPSHOT_DAMAGED,
-        ) from None
-
-
-def read_segment(restic: Restic, segment: Segment, reader: binlog.Reader) -> binlog.StreamContents:
-    """Read a whole segment, and return its contents. See :func:`stream_segment`."""
-    for _ in stream_segment(restic, segment, reader):
-        pass
-    return reader.end()
-
-
 def damaged_snapshot_error(snapshot: Snapshot, detail: str) -> WorldError:
     """Build the error for a damaged or truncated snapshot."""
     return WorldError(
@@ -229,4 +195,21 @@ def damaged_snapshot_error(snapshot: Snapshot, detail: str) -> WorldError:
 
 
 def _prepare_error(node: str, snapshot: Snapshot, output: str) -> WorldError:
-    return damaged_snapshot_error(snapshot, f"on {node}: {mask(output.strip()[-_MAX_OUTPUT_CHARS:]) or 'no output'}")
+    detail = f"on {node}: {mask(output.strip()[-_MAX_OUTPUT_CHARS:]) or 'no output'}"
+    return full_disk_error(node, detail) if is_disk_full(output) else damaged_snapshot_error(snapshot, detail)
+
+
+def is_disk_full(output: str) -> bool:
+    """Tell whether a program's output reports a full disk."""
+    return "No space left on device" in output
+
+
+def full_disk_error(node: str, detail: str) -> WorldError:
+    """Build the error for a node whose disk has filled up during a restore."""
+    return WorldError(
+        "the disk is full; the database was not changed",
+        where=node,
+        seen=detail,
+        next=f"free some space, and repeat the command: swarmbook ssh {node} df -h",
+        code=Code.RESTORE_NO_ROOM,
+    )

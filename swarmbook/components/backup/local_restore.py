@@ -7,20 +7,27 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 from swarmbook.base.wait import wait_for
+from swarmbook.components.backup.applier import RELAY_LOG, applier_options, apply_command, require_applied
 from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT, Reader, prepare_command, required_space
+from swarmbook.components.backup.relay_log import RelayLog
+from swarmbook.components.backup.sample_digests import Sample, restored_sample_probe
 from swarmbook.components.backup.table_checks import TableReport, table_report_probe
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
-from swarmbook.ssh.probe import read_facts
+from swarmbook.ssh.probe import Probe, read_facts
+
+T = TypeVar("T")
 
 #: The fraction of the disk that must stay free. The DiskFilling alert fires when 10% is left.
 _MIN_FREE_FRACTION = 0.15
 _SERVER_OPTIONS = (
-    "--skip-networking", "--skip-grant-tables", "--skip-slave-start", "--wsrep-on=OFF",
-    "--innodb-buffer-pool-size=128M", "--loose-innodb-buffer-pool-size-max=128M",
+    "--skip-networking", "--wsrep-on=OFF", "--event-scheduler=OFF", "--max-statement-time=0",
+    "--plugin-load-add=auth_ed25519", "--innodb-buffer-pool-size=128M", "--loose-innodb-buffer-pool-size-max=128M",
 )  # fmt: skip
 
 
@@ -28,18 +35,27 @@ class RestoreFailed(Exception):
     """The backup could not be restored and read."""
 
 
+@dataclass(frozen=True)
+class Replay:
+    """The archived transactions to apply, and a member's digests after the last of them."""
+
+    log: RelayLog
+    sample: Sample
+
+
 def restore_and_check(
-    snapshot: Snapshot, stream: Iterable[bytes], settings: Sequence[str], timeout_s: int
+    snapshot: Snapshot, stream: Iterable[bytes], settings: Sequence[str], timeout_s: int, replay: Replay | None = None
 ) -> TableReport:
-    """Restore a backup into a temporary directory, start a server on it, and read every table.
+    """Restore a backup into a temporary directory, replay the archive on it, and read every table.
 
     Args:
         settings: Lines for the server's option file.
         timeout_s: The limit for each stage.
 
     Raises:
-        RestoreFailed: The disk is too full, a program failed, or a table is damaged.
+        RestoreFailed: The disk is too full, a program failed, or a table is damaged or differs from the member's.
         InvalidBackupStream: The stream is damaged or truncated.
+        SwarmbookError: The archive cannot be read or replayed.
     """
     with tempfile.TemporaryDirectory() as name:
         data = Path(name, "data")
@@ -49,7 +65,13 @@ def restore_and_check(
         with _background_process(["sh", "-c", prepare_command(str(data))]) as prepare:
             if prepare.wait(timeout_s):
                 raise RestoreFailed("the backup cannot be prepared")
-        return _read_tables(data, settings, timeout_s)
+        with _server(data, settings, timeout_s) as login:
+            if replay is not None:
+                _replay(replay.log, data.parent, login, timeout_s)
+                restored = _ask(restored_sample_probe(["mariadb", *login], replay.sample.seed, timeout_s), timeout_s)
+                if differing := replay.sample.differing(restored):
+                    raise RestoreFailed(f"these tables differ from the member's: {', '.join(differing)}"[:1000])
+            return _read_tables(login, timeout_s)
 
 
 def _require_free_space(folder: Path, size: int) -> None:
@@ -77,12 +99,41 @@ def _extract(stream: Iterable[bytes], data: Path, timeout_s: int) -> None:
             raise RestoreFailed("the backup cannot be extracted")
 
 
-def _read_tables(data: Path, settings: Sequence[str], timeout_s: int) -> TableReport:
+def _replay(log: RelayLog, folder: Path, login: Sequence[str], timeout_s: int) -> None:
+    with (folder / RELAY_LOG).open("wb") as file:
+        for chunk in log.chunks():
+            _require_free_space(folder, 0)
+            file.write(chunk)
+    if log.has_transactions:
+        command = ["sh", "-c", apply_command([], login, str(folder), log.end.gtid)]
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout_s, check=False)
+        if result.returncode:
+            raise RestoreFailed(f"the archive cannot be replayed: {result.stderr.decode(errors='replace')[-300:]}")
+        require_applied(result.stdout.decode(errors="replace"), log.end.gtid, "the scheduler")
+
+
+def _ask(probe: Probe[T], timeout_s: int) -> T:
+    output = subprocess.check_output(["sh", "-c", probe.command], stdin=subprocess.DEVNULL, timeout=timeout_s)
+    return probe.read(read_facts(output.decode(errors="replace")))
+
+
+def _read_tables(login: Sequence[str], timeout_s: int) -> TableReport:
+    report = _ask(table_report_probe("", login), timeout_s)
+    if report.problems or not report.tables:
+        problems = "; ".join(f"{name}: {message}" for name, message in report.problems.items())
+        raise RestoreFailed(problems[:1000] or "no table was read")
+    return report
+
+
+@contextlib.contextmanager
+def _server(data: Path, settings: Sequence[str], timeout_s: int) -> Iterator[list[str]]:
+    """Run a server on the data, and yield the client's options. The client logs in with the scheduler's Unix user."""
     config = data.with_name("my.cnf")
     login = [f"--socket={data.with_name('socket')}"]
     config.write_text("\n".join(["[mariadbd]", *settings, f"!include {data}/backup-my.cnf", ""]), "utf-8")
     files = [f"--defaults-file={config}", f"--datadir={data}", f"--tmpdir={data.parent}", *login]
-    start = sh("@!{limit}; exec mariadbd @{options}", limit=RAISE_FILE_LIMIT, options=[*files, *_SERVER_OPTIONS])
+    options = [*files, *_SERVER_OPTIONS, *applier_options(str(data.parent))]
+    start = sh("@!{limit}; exec mariadbd @{options}", limit=RAISE_FILE_LIMIT, options=options)
     with _background_process(["sh", "-c", start]) as server:
 
         def responds() -> tuple[bool, str]:
@@ -94,13 +145,7 @@ def _read_tables(data: Path, settings: Sequence[str], timeout_s: int) -> TableRe
             return not query.returncode, query.stderr.decode(errors="replace")
 
         wait_for("a server has started on the restored data", responds, timeout_s=timeout_s, first_s=0.5)
-        probe = table_report_probe("", login)
-        output = subprocess.check_output(["sh", "-c", probe.command], stdin=subprocess.DEVNULL, timeout=timeout_s)
-        report = probe.read(read_facts(output.decode(errors="replace")))
-        if report.problems or not report.tables:
-            problems = "; ".join(f"{name}: {message}" for name, message in report.problems.items())
-            raise RestoreFailed(problems[:1000] or "no table was read")
-        return report
+        yield login
 
 
 @contextlib.contextmanager

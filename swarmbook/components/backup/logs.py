@@ -12,7 +12,7 @@ from swarmbook.model.archive import Span
 from swarmbook.model.gtids import highest_seqno, replicated_gtids
 from swarmbook.model.pitr import parse_target
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.probe import Facts, Probe, line, number
+from swarmbook.ssh.probe import Facts, Probe, line, number, word
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _PATH_PATTERN = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
@@ -203,6 +203,38 @@ def parse_binlogs(facts: Facts) -> tuple[Log, ...]:
     if not sizes or list(sizes) != list(before) or not all(map(_LOG_NAME_PATTERN.fullmatch, sizes)):
         raise ValueError(f"{len(sizes)} binary logs, of which {len(before)} have a GTID list")
     return tuple(Log(name, number(before[name], (1 << 63) - 1), number(size)) for name, size in sizes.items())
+
+
+#: Hashes the second in which a transaction began, and its rows unless they are many. These are the same in every
+#: member's log, apart from the order of the rows. mariadb-binlog requires a start position for each domain in the log.
+_FINGERPRINT_SCRIPT = r"""@!{client}
+others=$(echo @{name} | @!{before} | cut -f 2 | tr -d '[]' | tr , '\n' | grep -v -e '^$' -e @{own_domain} |
+    sort -t - -k 3,3nr | sort -s -u -t - -k 1,1 | tr '\n' ,)
+text=$(@{inside} env TZ=UTC mariadb-binlog --no-defaults --verbose --base64-output=decode-rows --skip-annotate-row-events \
+    --skip-gtid-strict-mode --do-domain-ids=@{domain} --start-position="$others"@{start} --stop-position=@{stop} @{path} </dev/null |
+    LC_ALL=C awk '/^# End of log file/ { done = 1 }
+        /^#[0-9].*\t(Table_map|Query)/ && !time { time = $1 " " $2 }
+        /^### / { rows[++count] = $0; if (count > 5000) { count = 0; done = 1; exit } }
+        END { if (done) print "began", time; for (i = 1; done && i <= count; i++) print rows[i] }')
+[ -z "$text" ] || printf '%s\n' "$text" | LC_ALL=C sort | sha256sum | cut -c 1-16 | as fingerprint"""
+
+
+def fingerprint_probe(member: Member, name: str, number: int) -> Probe[str]:
+    """Build a probe for the fingerprint of a transaction in the log ``name``. It is empty if the log is unreadable."""
+    log = member.log
+    script = sh(
+        _FINGERPRINT_SCRIPT,
+        client=_client_command(member.container),
+        name=name,
+        before=_PRECEDING_GTIDS,
+        own_domain=f"^{log.domain}-",
+        inside=_exec_prefix(member.container),
+        domain=log.domain,
+        start=f"{log.source}-{number - 1}",
+        stop=f"{log.source}-{number}",
+        path=f"{log.folder}/{name}",
+    )
+    return Probe(script, lambda facts: word("".join(facts.get("fingerprint", ()))))
 
 
 def logs_for_gap(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
-from datetime import datetime
+from collections.abc import Mapping, Sequence
+from datetime import datetime, timezone
 from enum import Enum
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from swarmbook.book.book import Book
+    from swarmbook.model.pitr import Coverage
+
+#: The folder on each node in which the control host publishes metrics.
+CONTROL_HOST_METRICS = "/etc/swarmbook/metrics"
 
 
 class BackupMetric(str, Enum):
@@ -17,6 +23,9 @@ class BackupMetric(str, Enum):
     SCHEDULED = "swarmbook_backup_last_scheduled_seconds"
     VERIFIED = "swarmbook_backup_last_verified_seconds"
     ARCHIVED = "swarmbook_archive_last_seconds"
+    RESTORABLE = "swarmbook_archive_restorable_until_seconds"
+    GAP = "swarmbook_archive_last_gap_seconds"
+    FAILED_TEST = "swarmbook_backup_last_failed_test_seconds"
     RESTORING = "swarmbook_backup_last_restoring_seconds"
     OLDEST = "swarmbook_backup_oldest_seconds"
     FAILURES = "swarmbook_backup_failures"
@@ -28,8 +37,27 @@ class BackupMetric(str, Enum):
         return f"{self.value}{{{pairs}}} {value:.0f}\n"
 
 
+def archive_metrics(coverages: Sequence[Coverage]) -> dict[BackupMetric, datetime]:
+    """Return the latest point that can be restored, and the latest time that a gap or a rollback affects.
+
+    ``coverages`` are the recent backups of the cluster's timeline, oldest first. The second time is 1970 if none.
+    """
+    last = coverages[-1]
+    gaps = [datetime.fromtimestamp(0, timezone.utc)]
+    gaps += [later.base.time for earlier, later in pairwise(coverages) if earlier.gap and earlier.last < later.number]
+    if last.gap:
+        gaps.append(datetime.now(timezone.utc))
+    return {BackupMetric.RESTORABLE: last.latest_time, BackupMetric.GAP: max(gaps)}
+
+
 def publish_metric(book: Book, node: str, metric: BackupMetric, at: datetime) -> None:
     """Write a metric for a node's exporter. ``at`` is the time up to which the data is covered."""
+    publish_metrics(book, node, {metric: at})
+
+
+def publish_metrics(book: Book, node: str, times: Mapping[BackupMetric, datetime]) -> None:
+    """Write metrics for a node's exporter, in one file that is named after the first of them."""
     database = book.params.mariadb_cluster_name
-    path = f"/etc/swarmbook/metrics/{database}-{metric.name.lower()}.prom"
-    book.fleet[node].put(path, metric.sample(at.timestamp(), database=database))
+    path = f"{CONTROL_HOST_METRICS}/{database}-{next(iter(times)).name.lower()}.prom"
+    samples = (metric.sample(at.timestamp(), database=database) for metric, at in times.items())
+    book.fleet[node].put(path, "".join(samples))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 from datetime import datetime, timedelta, timezone
+from functools import partial
 from pathlib import Path
 
 import filelock
@@ -41,13 +42,15 @@ def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
     params = book.params
     password = book.cluster.secret(PASSWORD, params.backup_password)
     ca = read_ca_file(params, "backup_ca_file")
-    return ShardedRepository(
+    repository = ShardedRepository(
         repository=repository_address(book),
         password=password,
         timeout_s=params.backup_timeout,
         lock_s=lock_s or params.backup_timeout,
         ca=ca,
     )
+    repository.on_change = partial(book.transcript.record, "here")
+    return repository
 
 
 def repositories_used_by(cluster: Cluster) -> list[str]:

@@ -12,10 +12,12 @@ import json
 import os
 import re
 import select
+import shlex
 import signal
 import subprocess
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -49,7 +51,9 @@ BACKUP_FILE = "galera.mbstream"
 SEGMENT_FILE = "binlogs.tar"
 #: The tag of the snapshot with which a scheduler records a successful test restore.
 TEST_RESTORE_TAG = "swarmbook-tested"
-SNAPSHOT_TAGS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TEST_RESTORE_TAG)
+#: The tag of the snapshot with which a scheduler records a failed test restore.
+FAILED_TEST_TAG = "swarmbook-test-failed"
+SNAPSHOT_TAGS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TEST_RESTORE_TAG, FAILED_TEST_TAG)
 #: Environment variables that would override the configured repository or password.
 _IGNORED_VARIABLES = (
     "RESTIC_PASSWORD",
@@ -110,6 +114,18 @@ _MISSING_REPOSITORY_PATTERN = re.compile(
     r"unable to open config file:.*(no such file or directory|does not exist|\b404 Not Found)|repository does not exist",
     re.S,
 )
+#: Matches the messages about stored data that is wrong or missing.
+_DAMAGE_PATTERN = re.compile(
+    r"verification failed|hash|invalid|damaged|not found|does not exist|no such file|no matching ID|too short|EOF", re.I
+)
+#: Matches the messages about storage that cannot be reached or read, whatever else they contain.
+_UNREACHABLE_PATTERN = re.compile(
+    r"unable to open config file|dial tcp|connection re(set|fused)|permission denied|x509: "
+)
+#: The commands that change the repository.
+_CHANGING_COMMANDS = ("init", "backup", "forget", "prune", "unlock")
+#: A check reads a random part of the stored data, by default of this size.
+CHECKED_MB = 100
 #: A frame of a Go stack trace, which restic 0.14 prints after some errors.
 _GO_STACK_FRAME = re.compile(r"^\S+\n\t\S+\.(go|s):[0-9]+\n", re.M)
 #: The number of bytes to read from restic at a time.
@@ -132,6 +148,8 @@ class Contents:
     segments: list[Segment] = field(default_factory=list)
     #: The times of the schedulers' successful test restores.
     test_restore_times: list[datetime] = field(default_factory=list)
+    #: The times of their failed test restores.
+    failed_test_times: list[datetime] = field(default_factory=list)
 
     def until(self, now: datetime) -> Contents:
         """Omit future-dated entries, which would otherwise be mistaken for the latest entries."""
@@ -139,6 +157,7 @@ class Contents:
             [each for each in self.snapshots if each.time <= now],
             [each for each in self.segments if each.time <= now],
             [each for each in self.test_restore_times if each <= now],
+            [each for each in self.failed_test_times if each <= now],
         )
 
 
@@ -148,6 +167,7 @@ def read_contents(rows: Any) -> Contents:
         read_snapshots(rows),
         read_segments(rows),
         sorted(time for _, time, _ in snapshots_with_tag(rows, TEST_RESTORE_TAG)),
+        sorted(time for _, time, _ in snapshots_with_tag(rows, FAILED_TEST_TAG)),
     )
 
 
@@ -160,6 +180,9 @@ class Restic:
         ca: The CA certificates of an HTTPS server, as PEM. They replace the public CAs.
         retry_s: Stop restic when a request still fails after this many seconds; 0 keeps restic's own limit.
     """
+
+    #: Receives the text, the exit code and the duration of each command that changes the repository.
+    on_change: Callable[[str, int, float], None] | None = None
 
     def __init__(
         self, repository: str, password: Secret, timeout_s: float, lock_s: float = 0, ca: str = "", retry_s: float = 0
@@ -225,11 +248,14 @@ class Restic:
         """Delete this user's caches of all repositories that were not opened for two days."""
         self._call("cache", "--cleanup", "--max-age", "2")
 
-    def check(self, *, lock: bool = True) -> str:
-        """Run restic's check of the repository, and return the errors that it found."""
+    def check(self, *, lock: bool = True, read_mb: int = CHECKED_MB) -> str:
+        """Check the repository's structure and a random ``read_mb`` of its data, and return the errors found."""
+        command = ["check", "--with-cache", *([] if lock else ["--no-lock"])]
 
         def attempt_once() -> str:
-            code, _, stderr = self._call("check", "--with-cache", *([] if lock else ["--no-lock"]))
+            code, _, stderr = self._call(*command, f"--read-data-subset={read_mb}M")
+            if "having size 0" in stderr:  # restic refuses the option if there is no data
+                code, _, stderr = self._call(*command)
             if any(code == known for known, *_ in _KNOWN_FAILURES) or re.search(
                 f"{_KNOWN_FAILURES[0][1]}|{_LOCKED_CODE_AND_PATTERN[1]}", stderr
             ):
@@ -308,25 +334,21 @@ class Restic:
                 backup_stream.id = _snapshot_id(_read(out))
 
     def stream(self, name: str, file: str, stall_s: float | None = None) -> Iterator[bytes]:
-        """Yield the contents of a file in the snapshot ``name``.
+        """Yield the contents of a file in the snapshot ``name``. This writes nothing, not even a lock.
 
         Raises:
             WorldError: The file cannot be read completely, or no data arrives for ``stall_s`` seconds.
         """
-
-        def chunks() -> Iterator[bytes]:
-            with self._run(["dump", "--quiet", name, f"/{file}"], stdout=subprocess.PIPE) as (process, _, err):
-                assert process.stdout is not None
-                while chunk := self._read_chunk(process.stdout.fileno(), stall_s):
-                    yield chunk
-                if (code := self._wait(process, err)) != 0:
-                    raise self._error("the snapshot cannot be read completely", code, _read(err), Code.SNAPSHOT_DAMAGED)
-
-        # Only the first read needs retries, because restic takes its lock before it writes any output. Without --quiet,
-        # restic 0.18 would print its message about a lock to standard output.
-        first, rest = self.retry_while_locked(lambda: (next(remaining := chunks(), b""), remaining))
-        yield first
-        yield from rest
+        dump = ["dump", "--no-lock", "--quiet", name, f"/{file}"]
+        with self._run(dump, stdout=subprocess.PIPE) as (process, _, err):
+            assert process.stdout is not None
+            while chunk := self._read_chunk(process.stdout.fileno(), stall_s):
+                yield chunk
+            if (exit_code := self._wait(process, err)) != 0:
+                stderr = _read(err)
+                is_damaged = _DAMAGE_PATTERN.search(stderr) and not _UNREACHABLE_PATTERN.search(stderr)
+                code = Code.SNAPSHOT_DAMAGED if is_damaged else Code.REPOSITORY_FAILED
+                raise self._error("the snapshot cannot be read completely", exit_code, stderr, code)
 
     def back_up(self, template: Snapshot, produce: Callable[[Callable[[bytes], None]], Snapshot]) -> Snapshot:
         """Store a backup's stream, and then its completion marker.
@@ -368,6 +390,7 @@ class Restic:
                     raise _not_installed_error() from None
                 finally:
                     os.close(read)
+            stack.callback(self._report_change, arguments, process, time.monotonic())
             stack.callback(_stop_process, process)
             _enlarge_pipe(process.stdin or process.stdout)
             # Pipe reads and writes have no timeout, so kill restic if the repository hangs.
@@ -379,6 +402,11 @@ class Restic:
                 stack.enter_context(limit_retries(process, err, retry_s=self._retry_s, grace_s=_STOP_GRACE_S))
             stack.enter_context(doing("here", f"restic {arguments[0]}"))
             yield process, out, err
+
+    def _report_change(self, arguments: Sequence[str], process: subprocess.Popen[bytes], started: float) -> None:
+        if self.on_change is not None and arguments[0] in _CHANGING_COMMANDS:
+            text = shlex.join(["restic", "-r", self.repository, *arguments])
+            self.on_change(text, process.returncode, time.monotonic() - started)
 
     def _read_chunk(self, pipe: int, stall_s: float | None) -> bytes:
         readable = select.poll()
@@ -426,9 +454,7 @@ class Restic:
         next_ = "see the restic output above; to check the repository: restic -r REPOSITORY check"
         for number, pattern, error_code, message, advice in _KNOWN_FAILURES:
             if exit_code == number or (
-                exit_code in _UNSPECIFIC_EXIT_CODES
-                and (code is Code.REPOSITORY_FAILED or number == _LOCKED_CODE_AND_PATTERN[0])
-                and re.search(pattern, stderr)
+                exit_code in _UNSPECIFIC_EXIT_CODES and code is Code.REPOSITORY_FAILED and re.search(pattern, stderr)
             ):
                 code = error_code
                 what = message

@@ -17,7 +17,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from functools import partial
@@ -27,9 +27,11 @@ from typing import TypeVar
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import Secret, mask
+from swarmbook.base.wait import wait_for
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection_status
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
-from swarmbook.components.backup.local_restore import restore_and_check
+from swarmbook.components.backup.chain import Chain, find_chain, with_fingerprint
+from swarmbook.components.backup.local_restore import Replay, RestoreFailed, restore_and_check
 from swarmbook.components.backup.logs import (
     SCHEDULER_LOGIN,
     BinlogPosition,
@@ -41,11 +43,13 @@ from swarmbook.components.backup.logs import (
     position_probe,
 )
 from swarmbook.components.backup.mbstream import InvalidBackupStream, backup_command, copy_backup
-from swarmbook.components.backup.metrics import BackupMetric
-from swarmbook.components.backup.restic import BACKUP_FILE, TEST_RESTORE_TAG
+from swarmbook.components.backup.metrics import BackupMetric, archive_metrics
+from swarmbook.components.backup.relay_log import FAILED_PROOFS, RelayLog
+from swarmbook.components.backup.restic import BACKUP_FILE, FAILED_TEST_TAG, TEST_RESTORE_TAG, Contents
+from swarmbook.components.backup.sample_digests import can_replay, sample_member
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.archive import Segment, Span
-from swarmbook.model.pitr import coverage_of
+from swarmbook.model.pitr import Coverage, RestorePlan, coverage_of
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Probe
@@ -68,6 +72,15 @@ _STATE_PROBE = Probe(
         "WHERE VARIABLE_NAME IN ('WSREP_CLUSTER_STATE_UUID', 'WSREP_LOCAL_STATE_COMMENT') ORDER BY VARIABLE_NAME",
     ),
     lambda facts: [each.split("\t") for each in facts["state"]],
+)
+_CLIENT = ("mariadb", f"--defaults-file={SCHEDULER_LOGIN}")
+_PROMOTED_PROBE = Probe(
+    sh(
+        "@{client} -BN -e @{sql} 2>/dev/null | as sources",
+        client=_CLIENT,
+        sql="SELECT COUNT(*) FROM swarmbook.following WHERE wanted = 1",
+    ),
+    lambda facts: "0" in facts["sources"],
 )
 #: Seconds for which restic may retry a request. The scheduler cannot report the failure until restic exits.
 _RETRY_S = 30
@@ -112,6 +125,11 @@ class Schedule:
     has_readers: bool = False
     settings: Sequence[str] = ()
     binlog_max_mb: int = 0
+
+    @property
+    def owner(self) -> str:
+        """The owner tag of the cluster's backups."""
+        return f"{self.cluster}/{self.database}"
 
     @property
     def member(self) -> str:
@@ -247,20 +265,26 @@ class Scheduler:
                 raise WorldError(
                     "the member is not ready", seen=" ".join(map(" ".join, state)), next="swarmbook status PARAMS"
                 )
-        owner = f"{schedule.cluster}/{schedule.database}"
+        owner = schedule.owner
+        members = {schedule.node: Member("", log)}
+        chain = find_chain(self.ask, members, contents, owner, log)
+        if chain.rollback:
+            logging.warning("the cluster was rolled back, so the archive requires a new backup: %s", chain.rollback)
         contents = contents.until(now)
         own_backups = [each for each in contents.snapshots if each.complete and each.owner == owner]
-        backups = [each for each in own_backups if each.history == history]
+        backups = [each for each in own_backups if each.timeline == (chain.timeline if log.on else history)]
         coverages = coverage_of(
             [each for each in backups if each.time >= since] or backups[-1:], contents.segments, owner
         )
-        bases = base_backups(coverages, log, schedule.archive_days) if log.on else []
+        bases = base_backups(coverages, log, schedule.archive_days, chain.timeline) if log.on else []
         last = backups[-1] if backups and (bases or not log.on) else None
         segments = bases[-1].segments if bases else ()
         self._publish(last, segments[-1] if segments else None, contents.test_restore_times)
+        self._publish_archive_state(bases, chain, backups, contents)
         stored = segments[-1] if segments else last
         gap = bases[-1].gap if bases else None
-        needed = last is None or gap is not None or (now - last.time).total_seconds() >= schedule.backup_s
+        is_broken = gap is not None or (bool(bases) and self._was_promoted_since(bases[-1], members))
+        needed = last is None or is_broken or (now - last.time).total_seconds() >= schedule.backup_s
         untested = last if last and restore_due(last, contents.test_restore_times, now) else None
         self._start_worker(needed, untested, busy=busy, writable=writable == "1")
         add_shard = self._may_start("shard", needed=self._listing.is_full)
@@ -278,13 +302,14 @@ class Scheduler:
             source=self,
             restic=shard,
             template=template,
-            members={schedule.node: Member("", log)},
+            members=members,
             coverages=bases,
             log=log,
         )
         if bases and (archive_due(schedule, stored or bases[-1].base, now) or (gap and log.oldest < gap[0])):
             run.archive()
             self._publish(last, run.new_segments[-1], contents.test_restore_times)
+            self._publish_archive_state(run.updated_coverages(), chain, backups, contents)
             run.merge(all_members=False)
             if add_shard:
                 self._run_task("shard", lambda: self._listing.add_shard(schedule.cluster))
@@ -293,6 +318,11 @@ class Scheduler:
         if self._cleaned_for != self._listing.open_shard:
             self._cleaned_for = self._listing.open_shard
             self._listing.clean_cache()
+
+    def _was_promoted_since(self, coverage: Coverage, members: Mapping[str, Member]) -> bool:
+        """Tell whether the cluster has replicated since a backup, which cannot be replayed, and no longer does."""
+        gtids = [cluster_replicated_gtids(members), *(segment.replicated_gtids for segment in coverage.segments)]
+        return any(map(coverage.lacks_replicated_gtids, gtids)) and self.ask(self.schedule.node, _PROMOTED_PROBE)
 
     def _purge_archived_logs(self, log: BinlogPosition, gaps: Sequence[Span]) -> None:
         # Purge down to 90% of the limit, which leaves room for the logs that are written before the next round.
@@ -323,13 +353,52 @@ class Scheduler:
 
     def _test_restore(self, backup: Snapshot) -> None:
         schedule = self.schedule
+        label = f"backup={backup.short_id}"
         with _listen_on_busy_port():
+            replay = self._plan_replay(backup)
             stream = self._restic.stream(backup.id, BACKUP_FILE, schedule.wait_s)
-            report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s)
-            tags = [TEST_RESTORE_TAG, f"backup={backup.short_id}"]
+            try:
+                report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s, replay)
+            except (RestoreFailed, InvalidBackupStream, SwarmbookError) as error:
+                # The repository keeps the failure, because this process may restart. An outage is not a result.
+                if not isinstance(error, SwarmbookError) or error.code in FAILED_PROOFS:
+                    self._restic.save(schedule.cluster, [FAILED_TEST_TAG, label], "failed", lambda write: write(b"\n"))
+                raise
             sums = json.dumps(report.checksums).encode()
-            self._restic.save(schedule.cluster, tags, "checksums.json", lambda write: write(sums))
-        logging.info("test restore of %s complete: %d tables", backup.short_id, len(report.tables))
+            self._restic.save(schedule.cluster, [TEST_RESTORE_TAG, label], "checksums.json", lambda write: write(sums))
+        replayed = f", replayed to {replay.log.end.gtid}, {len(replay.sample.digests)} compared" if replay else ""
+        logging.info("test restore of %s complete: %d tables%s", backup.short_id, len(report.tables), replayed)
+
+    def _plan_replay(self, backup: Snapshot) -> Replay | None:
+        """Take digests on the member, and wait until the archive reaches their transaction.
+
+        Return None if nothing can be replayed, because the cluster has no binary logs or is a standby.
+        """
+        schedule = self.schedule
+        log = self._position()
+        if log is None:
+            raise WorldError("the member is not ready", next="swarmbook status PARAMS")
+        if not can_replay(backup, log):
+            return None
+        sample = sample_member(partial(self.ask, schedule.node), _CLIENT, log)
+
+        def reaches_sample() -> tuple[bool, Coverage]:
+            contents = self._restic.contents(backup.completed_at) or Contents()
+            (coverage,) = coverage_of([backup], contents.segments, schedule.owner)
+            return coverage.last >= sample.number(log), coverage
+
+        coverage = wait_for(
+            "the archive reaches the member's digests",
+            reaches_sample,
+            timeout_s=(len(schedule.services) + 2) * schedule.archive_s + schedule.wait_s,
+            first_s=5,
+            slowest_s=30,
+        )
+        if coverage.lacks_replicated_gtids(sample.replicated_gtids(log)):
+            return None
+        plan = coverage.plan_restore_to(sample.number(log))
+        assert isinstance(plan, RestorePlan)
+        return Replay(RelayLog(self._restic, plan, coverage.number, schedule.wait_s), sample)
 
     def _position(self) -> BinlogPosition | None:
         return self.ask(self.schedule.node, position_probe("", wait=True))
@@ -351,12 +420,16 @@ class Scheduler:
         def copy(write: Callable[[bytes], None]) -> Snapshot:
             if (log := self._position()) is None:
                 raise InvalidBackupStream("the member is not ready")
-            metadata = replace(
-                template, source=log.source, replicated_gtids=cluster_replicated_gtids({"": Member("", log)})
-            )
-            return copy_backup(partial(self._stream, _BACKUP_COMMAND), write, metadata)
+            member = Member("", log)
+            members = {schedule.node: member}
+            chain = find_chain(self.ask, members, contents, schedule.owner, log)
+            replicated = cluster_replicated_gtids(members)
+            metadata = replace(template, source=log.source, replicated_gtids=replicated, chain=chain.number)
+            backup = copy_backup(partial(self._stream, _BACKUP_COMMAND), write, metadata)
+            return with_fingerprint(self.ask, schedule.node, member, backup)
 
         with _listen_on_busy_port():
+            contents = self._restic.contents(now) or Contents()
             result = self._restic.back_up(template, copy)
         logging.info("backup complete at %s: %d bytes", result.position, result.size)
 
@@ -372,6 +445,19 @@ class Scheduler:
         if backup or segment:
             lines = (self._sample(metric, at.timestamp()) for metric, at in times.items())
             _write_report(Path(METRICS, "schedule.prom"), "".join(lines))
+
+    def _publish_archive_state(
+        self, bases: Sequence[Coverage], chain: Chain, backups: Sequence[Snapshot], contents: Contents
+    ) -> None:
+        """Publish what the repository shows, so that a restart of the scheduler clears no alert."""
+        times = archive_metrics(bases) if bases else {}
+        if chain.number > 1:
+            rollback = backups[0].time if backups else datetime.now(timezone.utc)
+            times[BackupMetric.GAP] = max(rollback, times.get(BackupMetric.GAP, rollback))
+        if contents.failed_test_times:
+            times[BackupMetric.FAILED_TEST] = contents.failed_test_times[-1]
+        lines = (self._sample(metric, at.timestamp()) for metric, at in times.items())
+        _write_report(Path(METRICS, "archive.prom"), "".join(lines))
 
     def _publish_tasks(self, oldest_backup: datetime) -> None:
         lines = [self._sample(BackupMetric.FAILURES, count, task=task) for task, (count, _) in self._failures.items()]

@@ -19,8 +19,12 @@ from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
 from swarmbook.state.ca_files import read_ca_file
 
-#: The server settings that are needed to open the tables, and that mariadb-backup does not record.
-_DATADIR_SETTINGS = re.compile(r"plugin_(load_add|maturity)|lower_case_table_names|aria_block_size|ft_.*_word_len")
+#: The server settings that are needed to open the tables and to replay changes, and that mariadb-backup does not record.
+_DATADIR_SETTINGS = re.compile(
+    r"plugin_(load_add|maturity)|lower_case_table_names|aria_block_size|ft_.*_word_len"
+    r"|innodb_(strict_mode|default_row_format)|default_time_zone|old_mode|character_set_.*|collation_server"
+    r"|div_precision_increment|default_week_format"
+)
 
 
 def backup_stack(params: Params) -> str:

@@ -19,7 +19,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import Secret
 from swarmbook.base.text import shell_quoted
-from swarmbook.components.backup.restic import SNAPSHOT_TAGS, Contents, Restic, read_contents
+from swarmbook.components.backup.restic import CHECKED_MB, SNAPSHOT_TAGS, Contents, Restic, read_contents
 from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import in_commit_order, snapshots_with_tag
 
@@ -58,7 +58,7 @@ class ShardedRepository(Restic):
     def shard(self, name: str) -> Restic:
         """Return one shard, or only the main repository if the name is empty."""
         address = f"{self.repository.rstrip('/')}/{name}" if name else self.repository
-        return Restic(
+        shard = Restic(
             repository=address,
             password=self._password,
             timeout_s=self._timeout_s,
@@ -66,6 +66,8 @@ class ShardedRepository(Restic):
             ca=self._ca,
             retry_s=self._retry_s,
         )
+        shard.on_change = self.on_change
+        return shard
 
     def contents(self, since: datetime | None = None) -> Contents | None:
         """List all backups, and at least the segments that are needed to restore any time from ``since`` on.
@@ -135,12 +137,13 @@ class ShardedRepository(Restic):
             main.append(pointer.id)
         super().forget(main)
 
-    def check(self, *, lock: bool = True) -> str:
+    def check(self, *, lock: bool = True, read_mb: int = CHECKED_MB) -> str:
         """Check the main repository and every shard. Shards are not locked, so that archiving continues."""
-        errors = [super().check(lock=lock)]
-        errors += [
-            f"{each.name}: {found}" for each in self._pointers() if (found := self.shard(each.name).check(lock=False))
-        ]
+        errors = [super().check(lock=lock, read_mb=read_mb)]
+        pointers = self._pointers()
+        for pointer in pointers:
+            found = self.shard(pointer.name).check(lock=False, read_mb=max(read_mb // len(pointers), 1))
+            errors.append(found and f"{pointer.name}: {found}")
         return "\n".join(filter(None, errors))
 
     def _pointers(self) -> list[_Pointer]:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.secrets import mask
-from swarmbook.components.galera.digests import QUOTED_IDENTIFIER, ROWS_DIGEST, SESSION_SETTINGS
+from swarmbook.components.galera.digest_sql import QUOTED_IDENTIFIER, ROWS_DIGEST, SESSION_SETTINGS
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 

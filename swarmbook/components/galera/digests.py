@@ -14,6 +14,15 @@ from dataclasses import dataclass, field, replace
 
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
+from swarmbook.components.galera.digest_sql import (
+    DDL_COUNT,
+    HASH_64,
+    IS_USER_SCHEMA,
+    QUOTED_TABLE,
+    ROWS_DIGEST,
+    SESSION_SETTINGS,
+    SYNC_WAIT,
+)
 from swarmbook.components.galera.members import (
     client_command,
     find_container,
@@ -44,28 +53,7 @@ sql() { @!{client} "$@"; }
 @!{work}"""
 _STATEMENTS_SCRIPT = "printf '%s' @{statements} | sql"
 
-# Fixed session settings, so that the digests do not depend on mariadb_settings. The lock timeout is short, because the
-# caller retries.
-SESSION_SETTINGS = (
-    "SET SESSION sql_mode = '', time_zone = '+00:00', max_statement_time = 0, sql_big_selects = 1, group_concat_max_len = 1048576, "
-    "sql_select_limit = 18446744073709551615, lock_wait_timeout = 10, wsrep_sync_wait = 0, completion_type = 'NO_CHAIN'"
-)
-
-# The number of DDL statements that the server has started, both replicated and local.
-_DDL_COUNT = """(SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS
-  WHERE VARIABLE_NAME REGEXP '^COM_(CREATE|ALTER|DROP|RENAME|TRUNCATE|OPTIMIZE|REPAIR)' AND VARIABLE_NAME NOT LIKE '%TEMPORARY%')"""
-# Waits until the member has applied all earlier commits.
-_SYNC_WAIT = """SET SESSION wsrep_sync_wait = 1//
-SELECT COUNT(*) INTO @synced FROM mysql.wsrep_cluster//
-SET SESSION wsrep_sync_wait = 0//
-"""
-_FINAL_DDL_COUNT = f"{_SYNC_WAIT}SELECT JSON_ARRAY('after', {_DDL_COUNT})//\n"
-
-# An SQL condition that selects the user's schemas. It excludes the prefix #mysql50#, which the server gives to any
-# directory in its data directory whose name is not a valid schema name.
-_IS_USER_SCHEMA = (
-    "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
-)
+_FINAL_DDL_COUNT = f"{SYNC_WAIT}SELECT JSON_ARRAY('after', {DDL_COUNT})//\n"
 
 #: Where object definitions are read from. Each entry has an information_schema view, the kind of object, the schema
 #: column, the name column and the columns to compare. AUTO_INCREMENT, statistics, timestamps, and an event's status and
@@ -108,35 +96,23 @@ _DEFINITION_SOURCES = (
      "EVENT_DEFINITION, EXECUTE_AT, INTERVAL_VALUE, INTERVAL_FIELD, STARTS, ENDS, ON_COMPLETION, SQL_MODE, DEFINER"),
 )  # fmt: skip
 
-#: A 64-bit hash. The sum of these hashes does not depend on the order of the rows.
-_HASH_64 = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
-QUOTED_IDENTIFIER = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
-_QUOTED_TABLE = f"CONCAT({QUOTED_IDENTIFIER.format('t.db')}, '.', {QUOTED_IDENTIFIER.format('t.name')})"
-
-#: Sets @digest to an SQL expression that counts and hashes the rows of the table named by t.db and t.name. FLOAT values
-#: are converted to DOUBLE, because a FLOAT prints only six digits.
-ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
-                        ORDER BY ORDINAL_POSITION) INTO @columns
-      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
-    SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({_HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
-
 _DEFINITIONS = " UNION ALL ".join(
     # This SQL is safe from injection, because only constants are interpolated.
     f"SELECT CONCAT({kind}, ' ', CONCAT_WS('.', {schema}, {name})) COLLATE utf8mb3_bin AS object, "  # noqa: S608
-    f"{_HASH_64.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {_IS_USER_SCHEMA.format(schema)}\n"
+    f"{HASH_64.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {IS_USER_SCHEMA.format(schema)}\n"
     for view, kind, schema, name, columns in _DEFINITION_SOURCES
 )
 
 # Computes a digest of each object's definition. Sequences are read as tables, because a sequence stores its options in
 # its only row.
-_SCHEMA_DIGESTS_SQL = f"""SELECT JSON_ARRAY('before', {_DDL_COUNT})//
-{_SYNC_WAIT}SELECT JSON_ARRAY('digest', object, CONCAT(SUM(hash))) FROM ({_DEFINITIONS}) parts GROUP BY object//
+_SCHEMA_DIGESTS_SQL = f"""SELECT JSON_ARRAY('before', {DDL_COUNT})//
+{SYNC_WAIT}SELECT JSON_ARRAY('digest', object, CONCAT(SUM(hash))) FROM ({_DEFINITIONS}) parts GROUP BY object//
 BEGIN NOT ATOMIC
   DECLARE CONTINUE HANDLER FOR 1054, 1146 DO 0;
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
-            WHERE TABLE_TYPE = 'SEQUENCE' AND {_IS_USER_SCHEMA.format("TABLE_SCHEMA")}) DO
+            WHERE TABLE_TYPE = 'SEQUENCE' AND {IS_USER_SCHEMA.format("TABLE_SCHEMA")}) DO
     SET @object = CONCAT('sequence ', t.db, '.', t.name), @query = CONCAT('SELECT JSON_ARRAY(''digest'', @object, ',
-      'MD5(JSON_ARRAY(minimum_value, maximum_value, start_value, increment, cache_size, cycle_option))) FROM ', {_QUOTED_TABLE});
+      'MD5(JSON_ARRAY(minimum_value, maximum_value, start_value, increment, cache_size, cycle_option))) FROM ', {QUOTED_TABLE});
     EXECUTE IMMEDIATE @query;
   END FOR;
 END//
@@ -144,21 +120,21 @@ END//
 
 _CHECKSUMMED_TABLES = (
     "information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND "
-    + _IS_USER_SCHEMA.format("TABLE_SCHEMA")
+    + IS_USER_SCHEMA.format("TABLE_SCHEMA")
 )
 
 # Generates the SQL that computes each table's digest. The initial DDL count includes one extra statement, the barrier's
 # DROP TABLE. For each table, the generated SQL prints an empty digest and then the real digest. If a schema change
 # makes the query fail or rolls the transaction back, only the empty digest remains. Without binary logs, rolling
 # back to the savepoint releases the table's metadata lock.
-_GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {_DDL_COUNT} + 1, ')//')//
-{_SYNC_WAIT}BEGIN NOT ATOMIC
+_GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {DDL_COUNT} + 1, ')//')//
+{SYNC_WAIT}BEGIN NOT ATOMIC
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, HEX(CONCAT('table ', TABLE_SCHEMA, '.', TABLE_NAME)) AS object
             FROM {_CHECKSUMMED_TABLES}
             HAVING IF(@selected = '', CRC32(object) % @batches = @batch, FIND_IN_SET(object, @selected))) DO
     SET @start = CONCAT('SELECT JSON_ARRAY(''digest'', _utf8mb4 0x', t.object, ', ');
     {ROWS_DIGEST};
-    SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {_QUOTED_TABLE},
+    SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {QUOTED_TABLE},
       ' WHERE @@in_transaction HAVING @@in_transaction// ROLLBACK TO unlocked//');
   END FOR;
 END//

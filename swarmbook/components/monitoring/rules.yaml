@@ -344,6 +344,26 @@ groups:
           what: "The scheduled test restore of the latest backup has failed. The schedulers' logs give the reason."
           next: "swarmbook backup PARAMS --maintain --verify"
 
+      # The repository holds this result, so a restart of the schedulers does not clear the alert.
+      - alert: RestoreUnproven
+        expr: >-
+          max(swarmbook_backup_last_failed_test_seconds{database="@{database}"})
+          > (max(swarmbook_backup_last_verified_seconds{database="@{database}"}) or vector(0))
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "The last test restore did not reproduce the database from its backup and archive."
+          next: "swarmbook backup PARAMS --verify"
+
+      # Another scheduler may still fill a gap. Otherwise a new backup ends it, but its period stays lost.
+      - alert: ArchiveGap
+        expr: time() - max(swarmbook_archive_last_gap_seconds{database="@{database}"}) < 3600
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          what: "The archive has a gap, or the cluster was rolled back. Some recent points in time cannot be restored."
+          next: "swarmbook archive PARAMS"
+
       - alert: TestRestoreOverdue
         expr: >-
           count(swarmbook_backup_failures{database="@{database}",task="restore"})

@@ -9,10 +9,11 @@ RUN set -eu; \
     useradd --system --uid 999 --gid mysql --home-dir /var/cache/backup --no-create-home --shell /usr/sbin/nologin mysql; \
     apt-get update -q; \
     apt-get install -q -y --no-install-recommends mariadb-backup mariadb-client-core mariadb-server-core restic curl ca-certificates python3; \
-    # Test restores need the server's plugins, but not the dependencies of their package.
+    # Test restores need the server's plugins, and archiving needs mariadb-binlog, but not the dependencies of their packages.
     version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
     cd /tmp; \
-    apt-get download -q "mariadb-server=${version}"; \
+    apt-get download -q "mariadb-server=${version}" "mariadb-client=${version}"; \
+    dpkg-deb --fsys-tarfile mariadb-client_*.deb | tar -x -C / --no-same-owner ./usr/bin/mariadb-binlog; \
     dpkg-deb --fsys-tarfile mariadb-server_*.deb | tar -x -C / --no-same-owner --wildcards './usr/lib/mysql/plugin/*.so'; \
     mkdir -p /usr/share/swarmbook; \
     echo "pkg:deb/debian/mariadb-server@$version" > /usr/share/swarmbook/also; \

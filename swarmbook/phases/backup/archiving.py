@@ -12,8 +12,9 @@ from swarmbook.base.errors import CommandFailed, OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
+from swarmbook.components.backup.chain import Chain, find_chain
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
-from swarmbook.components.backup.metrics import BackupMetric, publish_metric
+from swarmbook.components.backup.metrics import BackupMetric, archive_metrics, publish_metrics
 from swarmbook.components.backup.repository import (
     archive_lock,
     contents_of,
@@ -66,11 +67,13 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         members = {node: replace(members[node], log=log)} | {
             name: member for name, member in members.items() if name != node and member.log.history == log.history
         }
-        bases = _base_backups(book, contents, log)
+        source = SshLogSource(book, members)
+        chain = find_chain(source.ask, members, contents, owner_of(book), log)
+        bases = _base_backups(book, contents, log, chain)
         record_repository_use(book)
         template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
         run = ArchiveRun(
-            source=_SshLogSource(book, members),
+            source=source,
             restic=repository_of(book, patience_s),
             template=template,
             members=members,
@@ -78,33 +81,39 @@ def archived(book: Book, patience_s: float) -> list[Check]:
             log=log,
         )
         run.archive()
-        rows = _archive_checks(book, run, time.monotonic() - started)
+        rows = [_continuity_check(chain), *_archive_checks(book, run, time.monotonic() - started)]
         run.merge(all_members=len(members) == len(book.params.members()) and not book.params.without)
-    publish_metric(book, node, BackupMetric.ARCHIVED, datetime.now(timezone.utc))
+    values = {BackupMetric.ARCHIVED: datetime.now(timezone.utc), **archive_metrics(run.updated_coverages())}
+    publish_metrics(book, node, values)
     return rows
 
 
-def _base_backups(book: Book, contents: Contents, log: BinlogPosition) -> list[Coverage]:
+def _base_backups(book: Book, contents: Contents, log: BinlogPosition, chain: Chain) -> list[Coverage]:
     """Return the backups from which the archived logs can be replayed, oldest first."""
     # A backup that is dated in the future is used only if there is no other.
     for backups in (contents.until(datetime.now(timezone.utc)).snapshots, contents.snapshots):
         coverages = coverage_of(backups, contents.segments, owner_of(book))
-        if usable := base_backups(coverages, log, book.params.archive_days):
+        if usable := base_backups(coverages, log, book.params.archive_days, chain.timeline):
             return usable
-    own = [each for each in coverages if (each.base.history, each.source) == (log.history, log.source)]
     raise OutOfOrder(
-        "the archive requires a base backup, and none is usable",
+        "the cluster was rolled back, so the archive requires a new base backup"
+        if chain.rollback
+        else "the archive requires a base backup, and none is usable",
         where=repository_address(book),
         wanted="a backup taken with binary logging on, since the cluster was created, restored or forced to recover",
-        seen=f"the archive reaches GTID {log.source}-{own[-1].end}, but the cluster is at {log.source}-{log.used}"
-        if own
-        else "none",
+        seen=chain.rollback or "none",
         next="swarmbook backup PARAMS",
     )
 
 
+def _continuity_check(chain: Chain) -> Check:
+    expected = "the same in the cluster"
+    actual = expected if chain.is_proven else "not compared: it has no fingerprint, or no member's logs have it"
+    return Check("here", "last archived transaction", wanted=expected, seen=actual, ok=True)
+
+
 @dataclass(frozen=True)
-class _SshLogSource:
+class SshLogSource:
     """Reads the members' logs through SSH, compressed."""
 
     book: Book
@@ -137,7 +146,7 @@ def _archive_checks(book: Book, run: ArchiveRun, seconds: float) -> list[Check]:
     """
     log = run.log
     node, member = next(iter(run.members.items()))
-    coverage = replace(run.coverages[-1], segments=(*run.coverages[-1].segments, *run.new_segments))
+    coverage = run.updated_coverages()[-1]
 
     def describe(spans: Sequence[Span]) -> str:
         return "; ".join(describe_gtid_range(log.source, span) for span in spans)

@@ -1,34 +1,52 @@
-"""Restore a backup in an isolated container, and read every table."""
+"""Restore a backup in an isolated container, replay the archive on it, and read every table."""
 
 from __future__ import annotations
 
+import contextlib
 import json
+from collections.abc import Iterator
 from dataclasses import dataclass
+from datetime import datetime, timezone
+from functools import partial
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder
+from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space, require_series
+from swarmbook.components.backup.logs import BinlogPosition, Member
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
-from swarmbook.components.backup.repository import contents_of, describe_snapshot, owner_of, repository_of
+from swarmbook.components.backup.relay_log import FAILED_PROOFS, ReplayPosition
+from swarmbook.components.backup.replay import replay
+from swarmbook.components.backup.repository import (
+    contents_of,
+    describe_snapshot,
+    owner_of,
+    repository_address,
+    repository_of,
+)
 from swarmbook.components.backup.restic import Contents
-from swarmbook.components.backup.source import choose_backup_source
+from swarmbook.components.backup.sample_digests import Sample, can_replay, restored_sample_probe, sample_member
+from swarmbook.components.backup.source import choose_backup_source, first_caught_up
 from swarmbook.components.backup.table_checks import TableReport, table_report_probe
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.pitr import Coverage, Refusal, RestorePlan, coverage_of
 from swarmbook.model.released_checks import id_of
 from swarmbook.model.snapshots import Snapshot, select_snapshot
+from swarmbook.phases.backup.archiving import archived
 from swarmbook.phases.backup.step import backup_taken_by
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, number
 
 _CONTAINER = "swarmbook-trial"
+#: The replay's container may still be being removed when this one starts.
+_SERVER_CONTAINER = "swarmbook-trial-server"
 _FOLDER = "trial"
 #: Schemas that are not compared, because their contents differ between servers or change constantly.
 _SYSTEM_SCHEMAS = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
@@ -68,7 +86,7 @@ def member_position_probe(name: str, folder: str) -> Probe[_MemberPosition]:
 
 @look(hosts=1, traces="a temporary container and the restored data directory")
 def prove(book: Book) -> Table | list[Check]:
-    """Run a test restore of the latest backup, and read every table in it."""
+    """Restore the latest backup, replay the archive to its end, and compare a sample of the rows with a member's."""
     params = book.params
     if not params.backup_verify:
         return Table(["test restore"], [["skipped, because backup_verify is false"]])
@@ -93,12 +111,22 @@ def prove(book: Book) -> Table | list[Check]:
     require_free_space({node: before.free}, snapshot, {})
     image = deployed_image(book, "galera")
     work = f"{folder}/{_FOLDER}"
-    with book.cluster.lock(f"{book.phase}: trial"):
+    with book.cluster.lock(f"{book.phase}: trial"), _publishing_failure(book, node):
+        planned = _plan_replay(book, node, member, snapshot)
         try:
             fetch(book, restic, node, snapshot=snapshot, image=image, name=_CONTAINER, folder=work)
+            if planned:
+                require_free_space({node: before.free - 2 * planned.plan.size}, snapshot, {})
+                reached = replay(book, restic, node, plan=planned.plan, image=image, name=_CONTAINER, folder=work)
             restored = _check_restored_tables(book, host, image, work)
+            if planned:
+                comparison = [_replay_check(node, reached), _compare_with_sample(book, host, planned.sample)]
+            else:
+                comparison = [
+                    _compare_with_member(book, host, member, folder=folder, snapshot=snapshot, restored=restored)
+                ]
         finally:
-            host.run(cleanup_command(_CONTAINER, work), check=False)
+            host.run(cleanup_command(_SERVER_CONTAINER, work), check=False)
         rows = [
             Check(
                 node,
@@ -121,9 +149,11 @@ def prove(book: Book) -> Table | list[Check]:
                 ok=bool(restored.tables),
             ),
         ]
-        rows.append(_compare_with_member(book, host, member, folder=folder, snapshot=snapshot, restored=restored))
+        rows += comparison
         if all(row.ok for row in rows):
-            publish_metric(book, host.name, BackupMetric.VERIFIED, snapshot.time)
+            publish_metric(book, node, BackupMetric.VERIFIED, datetime.now(timezone.utc) if planned else snapshot.time)
+        else:
+            publish_metric(book, node, BackupMetric.FAILED_TEST, datetime.now(timezone.utc))
     book.keep_files(
         {
             "backup-tables.json": json.dumps(
@@ -136,18 +166,92 @@ def prove(book: Book) -> Table | list[Check]:
     return rows
 
 
+@dataclass(frozen=True)
+class _PlannedReplay:
+    """The replay up to the transaction at which a member took a sample."""
+
+    plan: RestorePlan
+    sample: Sample
+
+
+@contextlib.contextmanager
+def _publishing_failure(book: Book, node: str) -> Iterator[None]:
+    try:
+        yield
+    except SwarmbookError as error:
+        if error.code in FAILED_PROOFS:
+            publish_metric(book, node, BackupMetric.FAILED_TEST, datetime.now(timezone.utc))
+        raise
+
+
+def _plan_replay(book: Book, node: str, container: str, backup: Snapshot) -> _PlannedReplay | None:
+    """Take a sample on a member, and archive the transactions up to it.
+
+    Return None if nothing can be replayed, because the cluster has no binary logs or is a standby.
+
+    Raises:
+        WorldError: The archive has a gap after the backup.
+    """
+    host = book.fleet[node]
+    _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
+    if not can_replay(backup, log):
+        return None
+    client = ["docker", "exec", container, "mariadb", "--user=root"]
+    sample = sample_member(partial(host.ask, timeout_s=book.params.backup_timeout), client, log)
+    number = sample.number(log)
+    coverage = _coverage_of(book, backup)
+    if coverage.last < number:
+        archived(book, book.params.backup_timeout)
+        coverage = _coverage_of(book, backup)
+    if coverage.lacks_replicated_gtids(sample.replicated_gtids(log)):
+        return None
+    plan = coverage.plan_restore_to(number)
+    if isinstance(plan, Refusal):
+        raise WorldError(
+            "the archive does not reach the cluster's latest transaction",
+            where=repository_address(book),
+            wanted=f"every transaction from the backup {backup.short_id} to GTID {log.source}-{number}",
+            seen=f"the last point that can be restored is {plan.nearest}",
+            next="swarmbook backup PARAMS --verify",
+            code=Code.MOMENT_BEHIND_GAP,
+        )
+    return _PlannedReplay(plan, sample)
+
+
+def _coverage_of(book: Book, backup: Snapshot) -> Coverage:
+    contents = contents_of(book, required=True, days=0) or Contents()
+    return coverage_of([backup], contents.segments, backup.owner)[0]
+
+
+def _replay_check(node: str, reached: ReplayPosition) -> Check:
+    return Check(node, "replayed up to", wanted="the end of the archive", seen=str(reached), ok=True)
+
+
+def _compare_with_sample(book: Book, host: Host, sample: Sample) -> Check:
+    name = id_of("table checksums, compared with the member")
+    expected = "the same for every table"
+    if not sample.gtids:
+        return Check(host.name, name, wanted=expected, seen="not compared: the member gave no digests", ok=True)
+    timeout_s = book.params.backup_timeout
+    client = ["docker", "exec", _SERVER_CONTAINER, "mariadb", *LOGIN]
+    different = sample.differing(host.ask(restored_sample_probe(client, sample.seed, timeout_s), timeout_s=timeout_s))
+    matching = f"the same for {format_count(len(sample.digests), 'table')}"
+    actual = f"different: {', '.join(different)}" if different else matching
+    return Check(host.name, name, wanted=expected, seen=actual, ok=not different)
+
+
 def _check_restored_tables(book: Book, host: Host, image: str, work: str) -> TableReport:
     """Start a server without a network on the restored data, and check its tables."""
     start_server(
         book,
         host,
-        name=_CONTAINER,
+        name=_SERVER_CONTAINER,
         image=image,
         folder=work,
         options=["--tmpdir=/tmp"],
         next="take another backup: swarmbook backup PARAMS --verify",
     )
-    return host.ask(table_report_probe(_CONTAINER, LOGIN), timeout_s=book.params.backup_timeout)
+    return host.ask(table_report_probe(_SERVER_CONTAINER, LOGIN), timeout_s=book.params.backup_timeout)
 
 
 def _compare_with_member(

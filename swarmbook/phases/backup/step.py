@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import secrets
+import statistics
 import time
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from swarmbook.base.codes import Code
@@ -14,6 +16,7 @@ from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
+from swarmbook.components.backup.chain import find_chain, with_fingerprint
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Sink, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
@@ -47,11 +50,16 @@ from swarmbook.params import Params
 from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import COMPRESS, decompressing_sink
-from swarmbook.ssh.probe import Probe, line
+from swarmbook.ssh.probe import Probe, line, number
 
 _PIPE = "backup.stream"
 #: The number of trailing characters of mariadb-backup's output to include in an error.
 _MAX_OUTPUT_CHARS = 2000
+#: How much of the stored data `backup --maintain` reads.
+_MAINTENANCE_CHECK_MB = 5000
+#: Seconds by which this computer's clock may be ahead of the nodes' before it is no longer used to remove backups.
+_MAX_CLOCK_LEAD_S = 3600
+_CLOCK_PROBE = Probe(sh("date +%s | as now"), lambda facts: number("".join(facts["now"]), 1 << 40))
 #: The token of the backup that each open notebook has taken. A date cannot identify that backup, because other
 #: snapshots may come from a scheduler, or from a time when the clock was wrong.
 _TOKENS: WeakKeyDictionary[Book, str] = WeakKeyDictionary()
@@ -70,6 +78,7 @@ class RepositoryState:
         check_errors: The errors from ``restic check``, which runs once a backup exists.
         unreplicated_tables: Tables whose rows a backup of one member may lack.
         token: The token of the backup that this notebook has taken, if it has taken one.
+        clock_lead_s: How far this computer's clock is ahead of the nodes'.
     """
 
     repository: str
@@ -84,6 +93,7 @@ class RepositoryState:
     unreplicated_tables: tuple[str, ...] = ()
     takes_backup: bool = True
     token: str | None = None
+    clock_lead_s: float = 0
 
     @property
     def superseded(self) -> list[Segment]:
@@ -114,6 +124,11 @@ class RepositoryState:
             self.notebook_opened - timedelta(days=params.backup_days),
             self.notebook_opened - logs,
         )
+
+
+def _clock_lead_s(book: Book) -> float:
+    times = book.fleet.each(lambda host: host.ask(_CLOCK_PROBE, quiet=True), book.ready())
+    return time.time() - statistics.median_high(times.values())
 
 
 def _backup_with_token(backups: list[Snapshot], token: str | None) -> Snapshot | None:
@@ -153,9 +168,10 @@ class TakeBackup(Step[RepositoryState, Params]):
         seen = RepositoryState(
             repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.segments),
             owner=owner_of(book), takes_backup=not params.backup_maintain, token=_TOKENS.get(book),
+            clock_lead_s=_clock_lead_s(book),
         )  # fmt: skip
         if not seen.takes_backup:
-            return replace(seen, check_errors=repository_of(book).check())
+            return replace(seen, check_errors=repository_of(book).check(read_mb=_MAINTENANCE_CHECK_MB))
         if seen.current_backup is not None:
             nodes = [node for node in params.members() if member_name(params, node) == seen.current_backup.member]
             unreplicated_tables = (
@@ -173,6 +189,8 @@ class TakeBackup(Step[RepositoryState, Params]):
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, repository=seen.repository)]
         if seen.takes_backup and seen.current_backup is None:
             changes.append(Change(seen.source, Action.BACKUP, repository=seen.repository))
+        if seen.clock_lead_s > _MAX_CLOCK_LEAD_S:
+            return changes
         if wanted.with_backups:
             backups, segments = seen.expired_entries(wanted)
             if backups or segments:
@@ -195,7 +213,8 @@ class TakeBackup(Step[RepositoryState, Params]):
             if todo.take(Action.MAKE_REPOSITORY):
                 restic.initialize()
             for change in todo.take(Action.BACKUP):
-                _take_backup(book, restic, change.host, seen.container)
+                contents = Contents(list(seen.snapshots), list(seen.segments))
+                _take_backup(book, restic, change.host, seen.container, contents)
             ids = [name for change in todo.take(Action.REMOVE_BROKEN) for name in change.names]
             if todo.take(Action.REMOVE_MERGED):
                 ids += [each.id for each in seen.superseded]
@@ -233,6 +252,9 @@ class TakeBackup(Step[RepositoryState, Params]):
             ]:
                 name = "WARNING: backups with a later date"
                 rows.append(Check("here", name, "none, unless a clock was wrong", ", ".join(later), True))
+        if seen.clock_lead_s > _MAX_CLOCK_LEAD_S:
+            lead = f"{seen.clock_lead_s / 3600:,.0f} h ahead, so no backup was removed; correct the clock"
+            rows.append(Check("here", "clock", wanted="the same as the nodes'", seen=lead, ok=False))
         complete_count = sum(each.complete for each in seen.own_backups)
         rows.append(equal("here", "restic's check of the repository", "no errors", seen.check_errors or "no errors"))
         rows.append(Check(
@@ -313,7 +335,7 @@ def command(container: str, folder: str) -> Script:
     return stream_from_pipe(run, f"{folder}/{_PIPE}")
 
 
-def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
+def _take_backup(book: Book, restic: Restic, node: str, container: str, contents: Contents) -> None:
     """Stream a backup into a new snapshot, and then store its completion marker."""
     params = book.params
     member = member_name(params, node)
@@ -343,13 +365,21 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str) -> None:
             raise _backup_error(node, error.seen or error.what) from None
         return output.ok, output.stderr
 
+    def ask(name: str, probe: Probe[Any]) -> Any:
+        return book.fleet[name].ask(probe)
+
     def copy(write: Sink) -> Snapshot:
-        replicated = cluster_replicated_gtids(responding_members(book))
+        members = responding_members(book)
         # Wait for the member to catch up. A reader may lag, and the backup must contain every commit made before the
         # backup began.
         _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
+        source = Member(container, log)
+        others = {name: other for name, other in members.items() if other.log.history == log.history}
+        chain = find_chain(ask, others | {node: source}, contents, owner_of(book), log)
+        replicated = cluster_replicated_gtids(members)
+        metadata = replace(template, source=log.source, replicated_gtids=replicated, chain=chain.number)
         try:
-            return copy_backup(run, write, replace(template, source=log.source, replicated_gtids=replicated))
+            return with_fingerprint(ask, node, source, copy_backup(run, write, metadata))
         except InvalidBackupStream as error:
             raise _backup_error(node, str(error)) from None
 

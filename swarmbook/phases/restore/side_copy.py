@@ -9,6 +9,7 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space
+from swarmbook.components.backup.replay import APPROXIMATE_WARNING, replay
 from swarmbook.components.backup.repository import repository_of
 from swarmbook.components.backup.table_copy import Database, copy_tables
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
@@ -23,8 +24,7 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import data_directory_probe
-from swarmbook.phases.restore.replay import APPROXIMATE_WARNING, replay
-from swarmbook.phases.restore.step import restore, selected_snapshot
+from swarmbook.phases.restore.step import find_source, restore, selected_snapshot
 from swarmbook.ssh.hosts import Host
 
 _CONTAINER = "swarmbook-copy"
@@ -68,7 +68,7 @@ class RestoreCopy(Step[_CopyState, Params]):
         node, agents = find_writer(book)
         if agents[node].read_only:
             raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
-        state = restore.observe(book)
+        state = find_source(book)
         snapshot = selected_snapshot(restore.want(book, state), state)
         query = "SELECT schema_comment AS text FROM information_schema.schemata WHERE schema_name = %s"
         comment = next(iter(book.sql(query, [_target_database(params)], member=node).text), None)
@@ -148,7 +148,7 @@ class RestoreCopy(Step[_CopyState, Params]):
 copy = RestoreCopy()
 
 
-def _find_source(host: Host, params: Params) -> tuple[Database, str]:
+def _find_tables(host: Host, params: Params) -> tuple[Database, str]:
     """Return the database and the table that ``restore_only`` names. The table is empty for a whole database.
 
     Both names may contain dots, so each split is looked up in the backup, starting with the first dot.
@@ -173,7 +173,7 @@ def _find_source(host: Host, params: Params) -> tuple[Database, str]:
 def _load(host: Host, params: Params, seen: _CopyState) -> None:
     """Copy the tables from the temporary server into the new database. Mark it as complete if the copies match."""
     into = _target_database(params)
-    source, table = _find_source(host, params)
+    source, table = _find_tables(host, params)
     target = Database(host, seen.container, ("--user=root",), into, params.backup_timeout)
     replacing = "OR REPLACE " if seen.comment == _INCOMPLETE_COMMENT else ""
     options = f"COLLATE {source.collation()} COMMENT '{_INCOMPLETE_COMMENT}'"

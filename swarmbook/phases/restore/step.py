@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from swarmbook.base.codes import Code
@@ -14,7 +14,9 @@ from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.binlog import Reader
-from swarmbook.components.backup.fetch import fetch, read_segment, require_free_space, require_series
+from swarmbook.components.backup.fetch import fetch, require_free_space, require_series
+from swarmbook.components.backup.relay_log import ReplayPosition, read_segment
+from swarmbook.components.backup.replay import APPROXIMATE_WARNING, replay
 from swarmbook.components.backup.repository import (
     contents_to_restore,
     describe_snapshot,
@@ -27,19 +29,19 @@ from swarmbook.components.backup.repository import (
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.galera.data import create_folder_command, data_folder
 from swarmbook.components.galera.members import running_containers_probe, service_name
+from swarmbook.components.galera.probe import member_probe
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.pitr import Obstacle, RecoveryTarget, Refusal, RestorePlan, parse_target, plan_restore
+from swarmbook.model.pitr import LATEST, Obstacle, RecoveryTarget, Refusal, RestorePlan, parse_target, plan_restore
 from swarmbook.model.released_checks import id_of
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params
 from swarmbook.phases.restore.install import STAGING_DIR, install_datadir, restore_marker
 from swarmbook.phases.restore.probe import DataDirectory, data_directory_probe
-from swarmbook.phases.restore.replay import APPROXIMATE_WARNING, ReplayPosition, replay
 from swarmbook.ssh.commands import sh
 
 _NEXT_COMMANDS = {
@@ -97,7 +99,8 @@ class DesiredRestore:
     image: str = field(compare=False, default="")
 
 
-def _owner(book: Book) -> str:
+def restored_owner(book: Book) -> str:
+    """Return the owner tag of the backups to restore."""
     other = book.params.restore_cluster
     return f"{other}/{book.params.mariadb_cluster_name}" if other else owner_of(book)
 
@@ -110,6 +113,27 @@ def _index_of(book: Book, segment: Segment) -> bytes:
 def plan_replay(book: Book, target: RecoveryTarget, contents: Contents, owner: str) -> RestorePlan | Refusal:
     """Plan a point-in-time restore. This reads the repository, and needs no machines."""
     return plan_restore(target, contents.snapshots, contents.segments, owner=owner, index_of=partial(_index_of, book))
+
+
+def find_source(book: Book) -> RestoreState:
+    """Choose the backup and the segments to restore. This reads only the repository."""
+    params = book.params
+    owner = restored_owner(book)
+    contents = contents_to_restore(book, params.restore_to, owner)
+    replay_plan = plan_replay(book, parse_target(params.restore_to), contents, owner) if params.restore_to else None
+    if isinstance(replay_plan, RestorePlan):
+        snapshot: Snapshot | None = replay_plan.base
+    else:
+        snapshot = select_snapshot(contents.snapshots, params.restore_snapshot, owner)
+        if snapshot and params.restore_snapshot == "latest" and not params.restore_to:
+            require_unambiguous_latest(snapshot, contents.snapshots)
+    return RestoreState(
+        directories={},
+        snapshot=snapshot,
+        snapshots=len(contents.snapshots),
+        repository=repository_address(book),
+        replay_plan=replay_plan,
+    )
 
 
 @look(hosts=0)
@@ -137,37 +161,25 @@ class Restore(Step[RestoreState, DesiredRestore]):
     def observe(self, book: Book) -> RestoreState:
         params = book.params
         manager = require_swarm(book)
-        owner = _owner(book)
-        contents = contents_to_restore(book, params.restore_to, owner)
-        replay_plan = None
-        if params.restore_to:
-            replay_plan = plan_replay(book, parse_target(params.restore_to), contents, owner)
-        if isinstance(replay_plan, RestorePlan):
-            snapshot: Snapshot | None = replay_plan.base
-        else:
-            snapshot = select_snapshot(contents.snapshots, params.restore_snapshot, owner)
-            if snapshot and params.restore_snapshot == "latest" and not params.restore_to:
-                require_unambiguous_latest(snapshot, contents.snapshots)
+        source = find_source(book)
         members = book.ready(params.members())
         if not members:
             raise OutOfOrder(
                 "none of the nodes in galera_nodes responds", where="galera_nodes", next="swarmbook status PARAMS"
             )
         directories = book.fleet.each(lambda host: host.ask(data_directory_probe(params, host.name)), members)
+        _require_skipped_members_gone(book, members)
         specs = stack.spec_hashes(book.engine(manager), params.mariadb_cluster_name)
         without_image = nodes_without_image(book.engines(members), image_of(book, "galera"))
-        return RestoreState(
+        return replace(
+            source,
             directories=directories,
-            snapshot=snapshot,
-            snapshots=len(contents.snapshots),
             services=tuple(service_name(params, node) for node in specs),
             without_image=tuple(without_image),
-            repository=repository_address(book),
-            replay_plan=replay_plan,
         )
 
     def want(self, book: Book, seen: RestoreState) -> DesiredRestore:
-        return DesiredRestore(book.params, _owner(book), data_folder(book.params), image_of(book, "galera"))
+        return DesiredRestore(book.params, restored_owner(book), data_folder(book.params), image_of(book, "galera"))
 
     def plan(self, wanted: DesiredRestore, seen: RestoreState) -> list[Change]:
         snapshot = selected_snapshot(wanted, seen)
@@ -175,7 +187,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             return []
         directories = seen.directories.items()
         replaced = {name: directory.replaced for name, directory in directories}
-        # Double the logs' size, because the replaying server writes its own binary log.
+        # Double the logs' size, because the replayed rows also take space in the tables.
         logs = 2 * seen.replay_plan.size if isinstance(seen.replay_plan, RestorePlan) else 0
         require_free_space({name: directory.free - logs for name, directory in directories}, snapshot, replaced)
         first = seen.restore_node
@@ -361,6 +373,22 @@ def selected_snapshot(wanted: DesiredRestore, seen: RestoreState) -> Snapshot:
     return snapshot
 
 
+def _require_skipped_members_gone(book: Book, members: list[str]) -> None:
+    """Refuse to skip a member that is still in the cluster. It would keep serving after the others have left."""
+    if not book.params.without:
+        return
+    probed = book.fleet.each(lambda host: host.ask(member_probe(book.params, host.name), quiet=True), members)
+    sizes = [member.wsrep.size for member in probed.values() if member.wsrep]
+    if max(sizes, default=0) > sum(member.running for member in probed.values()):
+        skipped = ", ".join(book.params.without)
+        raise OutOfOrder(
+            "the member on a skipped node is still in the cluster, and would keep serving; nothing was changed",
+            where=skipped,
+            seen=f"{max(sizes)} members in the cluster",
+            next=f"repeat the restore without --without; or switch {skipped} off first",
+        )
+
+
 def _is_restore_complete(seen: RestoreState, mark: str) -> bool:
     """Tell whether the restore is complete, so that only phase 07 remains."""
     others = any(directory.data for name, directory in seen.directories.items() if name != seen.restore_node)
@@ -415,8 +443,11 @@ def unreachable_target_error(
         next_action = f"to restore {description}, repeat the command with {option}{shell_quoted(refusal.nearest)}"
     if refusal.obstacle in (Obstacle.AFTER_THE_END, Obstacle.AMBIGUOUS):
         next_action = f"if the cluster is running, run swarmbook archive PARAMS and try again; {next_action}"
+    problem = f"{target} is {'after a gap in' if gap else 'outside'} the archive"
+    if str(target) == LATEST:
+        problem = "the end of the archive cannot be restored"
     return UsageError(
-        f"{target} is {'after a gap in' if gap else 'outside'} the archive; nothing was changed",
+        f"{problem}; nothing was changed",
         where=repository,
         wanted=f"a backup of {owner}, and every transaction from that backup to the target",
         seen=f"missing: GTID {refusal.gap}" if gap else refusal.obstacle.value,

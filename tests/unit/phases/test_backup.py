@@ -26,6 +26,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup import restic as restic_module
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, required_space
+from swarmbook.components.backup.replay import replay_command
 from swarmbook.components.backup.repository import PASSWORD, contents_of, record_repository_use, repository_address
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source
@@ -42,7 +43,6 @@ from swarmbook.phases.backup.step import RepositoryState, TakeBackup
 from swarmbook.phases.provision.step import _describe_folder
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import DataDirectory
-from swarmbook.phases.restore.replay import replay_command
 from swarmbook.phases.restore.step import DesiredRestore, Restore, RestoreState
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.channel import CommandStreams, Output

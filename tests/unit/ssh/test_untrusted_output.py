@@ -96,7 +96,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.backup.logs:log_sizes_probe": [("",), ("", "binlog.000002")],
     "swarmbook.components.backup.logs:binlogs_probe": [("a" * 12, 41234, 812)],
     "swarmbook.phases.backup.step:unreplicated_tables_probe": [("galera_sw1",)],
-    "swarmbook.phases.restore.replay:restored_position_probe": [(Params(), "swarmbook-restore", "/x/restore.new", "galera:1")],
+    "swarmbook.components.backup.replay:restored_position_probe": [(Params(), "swarmbook-restore", "/x/restore.new", "galera:1")],
     "swarmbook.components.backup.temporary_server:readiness_probe": [("swarmbook-trial",)],
     "swarmbook.components.galera.sql:_service_exists_probe": [("galera_sw1",)],
     "swarmbook.phases.rolling.turn:_engine_upgrade_probe": [(FAMILIES["debian"],)],

@@ -21,6 +21,7 @@ from swarmbook.base.codes import Code
 from swarmbook.components.backup.archiver import ArchiveRun
 from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, empty_tar, index_file
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
+from swarmbook.components.backup.replay import _require_continuity, extract_command
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import (
     Segment,
@@ -47,7 +48,6 @@ from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup import find_statements
 from swarmbook.phases.backup.archiving import _SshLogSource
-from swarmbook.phases.restore.replay import _require_continuity, extract_command
 from swarmbook.ssh.channel import Output
 from swarmbook.testing.errors import raises
 

@@ -27,6 +27,9 @@ def select_nodes(params: Params, numbers: Sequence[str]) -> Params:
     skips = all(number in PHASES and PHASES[number].skips_missing_nodes for number in numbers)
     if not (skips or consequence or disrupts):
         return params
+    # A parameter file or a notebook can also set `without`.
+    if listed := [name for name in params.without if name in params.nodes]:
+        params = without_nodes(params, listed)
     with Book("", params) as book:
         missing = missing_minority(book)
     if not missing:

@@ -1,0 +1,120 @@
+"""Prove that the cluster continues the archive, by the contents of the last archived transaction.
+
+A cluster that was rolled back, as with a disk snapshot, keeps its UUID and reuses its transaction numbers. Its later
+backups and segments belong to a new chain, so that no restore mixes them with the discarded transactions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from swarmbook.components.backup.logs import BinlogPosition, Member, binlogs_probe, fingerprint_probe
+from swarmbook.components.backup.restic import Contents
+from swarmbook.model.archive import last_seqno_of
+from swarmbook.model.snapshots import Snapshot, timeline_of
+from swarmbook.ssh.probe import Probe
+
+#: Runs a probe against the member on a node.
+Ask = Callable[[str, Probe[Any]], Any]
+
+
+@dataclass(frozen=True)
+class Chain:
+    """The chain to which the cluster's next backup or segment belongs.
+
+    Args:
+        number: See :func:`~swarmbook.model.snapshots.timeline_of`.
+        rollback: The evidence that the cluster has left the archive's latest chain; empty if there is none.
+        is_proven: A member has the last archived transaction, with the same contents.
+    """
+
+    history: str
+    number: int = 1
+    rollback: str = ""
+    is_proven: bool = False
+
+    @property
+    def timeline(self) -> str:
+        return timeline_of(self.history, self.number)
+
+
+@dataclass(frozen=True)
+class Head:
+    """The end of the archive's latest chain.
+
+    Args:
+        last: The highest transaction number in its backups and segments.
+        fingerprinted: The highest number with a fingerprint, or 0.
+    """
+
+    chain: int
+    last: int
+    fingerprinted: int
+    fingerprint: str
+
+
+def head_of(contents: Contents, owner: str, log: BinlogPosition) -> Head:
+    """Return the end of the latest chain that has the cluster's UUID."""
+    cluster = (owner, log.history, log.source)
+    entries = [
+        (max(segment.chain, 1), segment.span[1], segment.fingerprint)
+        for segment in contents.segments
+        if segment.span and (segment.owner, segment.history, segment.source) == cluster
+    ]
+    entries += [
+        (max(backup.chain, 1), last_seqno_of(backup, log.source) or 0, backup.fingerprint)
+        for backup in contents.snapshots
+        if backup.complete and (backup.owner, backup.history) == cluster[:2]
+    ]
+    chain, last, _ = max(entries, default=(1, 0, ""))
+    fingerprints = [(number, fingerprint) for own, number, fingerprint in entries if own == chain and fingerprint]
+    return Head(chain, last, *max(fingerprints, default=(0, "")))
+
+
+def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
+    """Decide whether the cluster continues a head.
+
+    Args:
+        log: The cluster's position, read after the repository was listed.
+        fingerprint: The cluster's fingerprint of the transaction ``head.fingerprinted``; empty if it is unknown.
+    """
+    highest = max(log.used, log.number)
+    if head.last > highest:
+        rollback = f"the archive reaches GTID {log.source}-{head.last}, but the cluster is at {log.source}-{highest}"
+    elif fingerprint and fingerprint != head.fingerprint:
+        rollback = f"GTID {log.source}-{head.fingerprinted} is another transaction in the cluster than in the archive"
+    else:
+        return Chain(log.history, head.chain, is_proven=bool(fingerprint))
+    return Chain(log.history, head.chain + 1, rollback)
+
+
+def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owner: str, log: BinlogPosition) -> Chain:
+    """Compare the end of the archive with the first member whose logs reach back that far."""
+    if not log.on:
+        return Chain(log.history)
+    head = head_of(contents, owner, log)
+    fingerprints = (fingerprint_of(ask, node, member, head.fingerprinted) for node, member in members.items())
+    return choose_chain(head, log, next(filter(None, fingerprints), ""))
+
+
+def fingerprint_of(ask: Ask, node: str, member: Member, number: int) -> str:
+    """Return the fingerprint of a transaction, or an empty string if the member's logs do not cover it."""
+    log = member.log
+    if not log.oldest < number <= log.number:
+        return ""
+    first = ask(node, binlogs_probe(member.container, log.domain, number - 1, rotate=False))[0]
+    if first.before >= number:
+        return ""
+    return str(ask(node, fingerprint_probe(member, first.name, number)))
+
+
+def with_fingerprint(ask: Ask, node: str, member: Member, backup: Snapshot) -> Snapshot:
+    """Add the fingerprint of a complete backup's last transaction, if the member's logs cover it."""
+    number = last_seqno_of(backup, member.log.source) if member.log.on else None
+    if not number:
+        return backup
+    # The member's position was read before the backup.
+    current = replace(member, log=replace(member.log, number=number))
+    return replace(backup, fingerprint=fingerprint_of(ask, node, current, number))

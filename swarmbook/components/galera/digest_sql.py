@@ -1,0 +1,33 @@
+"""SQL for the digests of tables. The comparison of the members and the test restores both use this module."""
+
+# Fixed session settings, so that the digests do not depend on mariadb_settings. The lock timeout is short, because the
+# caller retries.
+SESSION_SETTINGS = (
+    "SET SESSION sql_mode = '', time_zone = '+00:00', max_statement_time = 0, sql_big_selects = 1, group_concat_max_len = 1048576, "
+    "sql_select_limit = 18446744073709551615, lock_wait_timeout = 10, wsrep_sync_wait = 0, completion_type = 'NO_CHAIN'"
+)
+
+# The number of DDL statements that the server has started, both replicated and local.
+DDL_COUNT = """(SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS
+  WHERE VARIABLE_NAME REGEXP '^COM_(CREATE|ALTER|DROP|RENAME|TRUNCATE|OPTIMIZE|REPAIR)' AND VARIABLE_NAME NOT LIKE '%TEMPORARY%')"""
+# Waits until the member has applied all earlier commits.
+SYNC_WAIT = """SET SESSION wsrep_sync_wait = 1//
+SELECT COUNT(*) INTO @synced FROM mysql.wsrep_cluster//
+SET SESSION wsrep_sync_wait = 0//
+"""
+
+# An SQL condition that selects the user's schemas. It excludes the prefix #mysql50#, which the server gives to any
+# directory in its data directory whose name is not a valid schema name.
+IS_USER_SCHEMA = "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
+
+#: A 64-bit hash. The sum of these hashes does not depend on the order of the rows.
+HASH_64 = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
+QUOTED_IDENTIFIER = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
+QUOTED_TABLE = f"CONCAT({QUOTED_IDENTIFIER.format('t.db')}, '.', {QUOTED_IDENTIFIER.format('t.name')})"
+
+#: Sets @digest to an SQL expression that counts and hashes the rows of the table named by t.db and t.name. FLOAT values
+#: are converted to DOUBLE, because a FLOAT prints only six digits.
+ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
+                        ORDER BY ORDINAL_POSITION) INTO @columns
+      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
+    SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants

@@ -1,0 +1,70 @@
+"""The latest point that can be restored, from the metrics that the archivers leave on the nodes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from datetime import datetime, timezone
+
+from swarmbook.base.errors import SwarmbookError
+from swarmbook.book.book import Book
+from swarmbook.components.backup.metrics import CONTROL_HOST_METRICS, BackupMetric
+from swarmbook.components.backup.services import metrics_folder
+from swarmbook.model.pitr import format_time
+from swarmbook.params import Params
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe
+
+_SAMPLE = re.compile(r'(\w+)\{database="([^"]*)"[^}]*\} ([0-9]{1,10})')
+
+
+def _metrics_probe(params: Params) -> Probe[list[tuple[str, int]]]:
+    def read(facts: Facts) -> list[tuple[str, int]]:
+        samples = filter(None, map(_SAMPLE.fullmatch, facts["metrics"]))
+        return [(sample[1], int(sample[3])) for sample in samples if sample[2] == params.mariadb_cluster_name]
+
+    script = sh(
+        "cat @{manual}/*.prom @{scheduled}/*.prom 2>/dev/null | as metrics",
+        manual=CONTROL_HOST_METRICS,
+        scheduled=metrics_folder(params),
+    )
+    return Probe(script, read)
+
+
+def restorable_summary(book: Book, nodes: list[str]) -> str:
+    """Describe the latest restorable point and its last proof, as these nodes know them; empty without a backup."""
+    probe = _metrics_probe(book.params)
+
+    def ask(host: Host) -> list[tuple[str, int]]:
+        try:
+            return host.ask(probe, quiet=True)
+        except SwarmbookError:
+            return []
+
+    # Sorting puts the highest value of each metric last.
+    samples = sorted(sample for samples in book.fleet.each(ask, nodes).values() for sample in samples)
+    return describe_restorable(dict(samples))
+
+
+def describe_restorable(times: Mapping[str, int]) -> str:
+    """Describe the backup metrics, given the highest value of each."""
+
+    def latest(*metrics: BackupMetric) -> int:
+        return max(times.get(metric.value, 0) for metric in metrics)
+
+    def formatted(second: int) -> str:
+        return format_time(datetime.fromtimestamp(second, timezone.utc))
+
+    point = latest(BackupMetric.RESTORABLE, BackupMetric.TAKEN, BackupMetric.SCHEDULED)
+    if not point:
+        return ""
+    proven = latest(BackupMetric.VERIFIED)
+    failed = latest(BackupMetric.FAILED_TEST)
+    if failed > proven:
+        proof = f"the test restore at {formatted(failed)} FAILED"
+    elif proven:
+        proof = f"last proven by a test restore at {formatted(proven)}"
+    else:
+        proof = "not proven by a test restore yet"
+    return f"Latest restorable point: {formatted(point)}; {proof}"

@@ -1,0 +1,26 @@
+"""Fix the parameters that depend on the state of the cluster or its repository, before a run is planned."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from swarmbook.book.book import Book
+from swarmbook.diagnosis.node_selection import select_nodes
+from swarmbook.model.phases import PhaseId
+from swarmbook.params import Params
+
+
+def settle_params(params: Params, numbers: Sequence[str]) -> Params:
+    """Return the parameters with the nodes that respond, and with a fixed restore target.
+
+    Raises:
+        SwarmbookError: The notebooks cannot run with these nodes, or the target cannot be restored.
+    """
+    params = select_nodes(params, numbers)
+    for number in {PhaseId.RESTORE, PhaseId.RESTORE_COPY} & set(numbers):
+        # Import the phase only here, because every command imports this module.
+        from swarmbook.phases.restore.target import settle_target
+
+        with Book(number, params) as book:
+            params = params.model_copy(update={"restore_to": settle_target(book)})
+    return params
