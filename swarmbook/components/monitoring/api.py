@@ -10,16 +10,17 @@ from typing import Any
 
 import requests
 
-from swarmbook.base.errors import OutOfOrder, WorldError
+from swarmbook.base.errors import HostUnreachable, LoginRefused, OutOfOrder, WorldError
 from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.sanitize import sanitize_data
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import monitoring_service
-from swarmbook.components.galera.sql import container_address_probe
+from swarmbook.components.galera.sql import ContainerAddress, container_address_probe
 from swarmbook.model.command import Via
 from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
+from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line, understood
 
 #: Prometheus's port on its container's own address.
@@ -172,15 +173,29 @@ def _series(each: Any, values: Any) -> Series:
 
 
 def locate_prometheus(book: Book) -> tuple[str, str]:
-    """Return the node that runs Prometheus, and the address of its container.
+    """Return the node that runs Prometheus, and the address of its container. Other nodes may be down.
 
     Raises:
+        HostUnreachable: No reachable node runs Prometheus, and another node is unreachable.
         OutOfOrder: Prometheus is not running on any node.
     """
     service = monitoring_service(book.params, "prometheus")
-    places = book.fleet.each(lambda host: host.ask(container_address_probe(service), quiet=True), book.ready())
+
+    def locate(host: Host) -> ContainerAddress | HostUnreachable:
+        try:
+            return host.ask(container_address_probe(service), quiet=True)
+        except LoginRefused:
+            raise
+        except HostUnreachable as error:
+            return error
+
+    results = book.fleet.each(locate, book.ready())
+    places = {node: result for node, result in results.items() if isinstance(result, ContainerAddress)}
     found = next(((node, place.address) for node, place in places.items() if place.address), None)
     if found is None:
+        for result in results.values():
+            if isinstance(result, HostUnreachable):
+                raise result
         ended = "; ".join(f"{node}: {place.ended}" for node, place in places.items() if place.ended)
         raise OutOfOrder(
             "Prometheus is not running on any node; run notebook 24 first",
