@@ -421,7 +421,7 @@ def _check_service_names(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         )
     # Refuse a node that is named like a monitoring service. A member's service name ends in its node's name, so the
     # monitoring service would be mistaken for a member.
-    monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter")
+    monitoring_services = ("prometheus", "node-exporter", "mysqld-exporter", "image-keeper")
     for node in [name for name in dict.fromkeys(p.nodes) if name in monitoring_services and "nodes" not in invalid]:
         yield Mistake(0, "nodes", f"{node} is reserved for a monitoring service", "rename the node")
     if p.mariadb_cluster_name.endswith(tuple(f"-{suffix}" for suffix in (*roles, "endpoint", "watch"))):

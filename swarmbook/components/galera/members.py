@@ -14,8 +14,8 @@ Row = TypeVar("Row")
 
 #: The endpoint's roles: the one member that accepts writes, or any Synced member.
 ROLES = ("writer", "reader")
-#: The monitoring services: Prometheus and its exporters for the nodes and the members.
-MONITORING_SERVICES = ("prometheus", "node-exporter", "mysqld-exporter")
+#: The monitoring services: Prometheus, its exporters, and the idle service that keeps Prometheus's image on the managers.
+MONITORING_SERVICES = ("prometheus", "node-exporter", "mysqld-exporter", "image-keeper")
 
 
 def member_name(params: Params, node: str) -> str:
@@ -49,7 +49,7 @@ def monitoring_stack(params: Params) -> str:
 
 
 def monitoring_service(params: Params, part: str) -> str:
-    """Return the full name of a monitoring service in :data:`MONITORING_SERVICES`. It is also its overlay hostname."""
+    """Return the full name of a monitoring service in :data:`MONITORING_SERVICES`. On the overlay, it is the hostname."""
     return f"{monitoring_stack(params)}_{part}"
 
 

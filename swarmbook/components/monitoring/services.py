@@ -32,6 +32,7 @@ _CONSUL_CA = "/etc/swarmbook/consul/public"
 _ALERT_CA = "/etc/ssl/certs/swarmbook-alerts.pem"
 #: The containers run as Debian's unprivileged user, nobody.
 _NOBODY_UID = "65534"
+_IS_MANAGER = "node.role == manager"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -151,7 +152,8 @@ def stack_document(
 
     consul_ca = {"type": "bind", "source": _CONSUL_CA, "target": "/etc/swarmbook/consul-ca", "read_only": True}
     alert_ca = [{"source": configs["alert-ca"], "target": _ALERT_CA}] if "alert-ca" in configs else []
-    on_managers = {"mode": "replicated", "replicas": 1, "placement": {"constraints": ["node.role == manager"]}}
+    on_managers = {"mode": "replicated", "replicas": 1, "placement": {"constraints": [_IS_MANAGER]}}
+    labelled = labelled_placement(monitoring_stack(params))
     services = {
         "prometheus": service(
             "prometheus",
@@ -176,10 +178,7 @@ def stack_document(
         ),
         "node-exporter": service(
             "exporters",
-            {
-                "mode": "global",
-                "placement": labelled_placement(monitoring_stack(params)),
-            },
+            {"mode": "global", "placement": labelled},
             environment={"WATCH_SERVICE": node_exporter_service_name(params), "WATCH_SUBNET": params.overlay_subnet},
             secrets=[secret("registers", "consul_token")],
             volumes=[
@@ -204,11 +203,24 @@ def stack_document(
             secrets=[secret("my-cnf", "my.cnf")],
             configs=[{"source": configs["ca"], "target": "/etc/swarmbook/database-ca.pem"}],
         ),
+        # `docker image prune` deletes every image that no container uses, and the nodes have no registry to pull from.
+        # This service keeps Prometheus's image on each manager, as the node exporters keep the mysqld exporter's.
+        "image-keeper": service(
+            "prometheus",
+            {"mode": "global", "placement": {"constraints": [_IS_MANAGER, *labelled["constraints"]]}},
+            entrypoint=["sh", "-c", stack.IDLE_COMMAND],
+            healthcheck={"disable": True},
+            # The container opens no socket. On the overlay, it would use up an address.
+            networks=["host"],
+        ),
     }
     return {
         "version": "3.12",
         "services": services,
-        "networks": {"overlay": {"external": True, "name": params.overlay_network}},
+        "networks": {
+            "overlay": {"external": True, "name": params.overlay_network},
+            "host": {"external": True, "name": "host"},
+        },
         "secrets": {name: {"external": True} for name in sorted(secrets.values())},
         "configs": {name: {"external": True} for name in sorted(configs.values())},
         "volumes": {

@@ -29,6 +29,8 @@ SPEC_LABEL = "swarmbook.spec"
 CLUSTER_LABEL = "swarmbook.cluster"
 #: The name of Consul's stack. The name of Galera's stack is a parameter.
 CONSUL = "consul"
+#: The shell command of an idle container. A waiting shell handles SIGTERM, whereas ``sleep`` as PID 1 ignores it.
+IDLE_COMMAND = 'trap "exit 0" TERM; sleep infinity & wait'
 _FOLDER = "/etc/swarmbook/stacks"
 _HASH_SUFFIX = re.compile("-[0-9a-f]{10}$")
 

@@ -44,6 +44,11 @@ class NodeServices:
     running: frozenset[str] = frozenset()
     healthy: bool = False
 
+    @property
+    def is_manager(self) -> bool:
+        """Whether the identity file gives the node's role as manager."""
+        return self.identity.endswith(" manager\n")
+
 
 @dataclass(frozen=True)
 class MonitoringState(StackState):
@@ -83,11 +88,16 @@ def services_not_running(state: MonitoringState) -> list[str]:
         problems.append("Prometheus is not ready")
     if not any("mysqld-exporter" in services.running for services in state.nodes.values()):
         problems.append("no mysqld-exporter")
+    for node, services in state.nodes.items():
+        if services.is_manager and "image-keeper" not in services.running:
+            problems.append(f"{node}: no image-keeper")
     return problems
 
 
 class DeployMonitoring(StackStep[MonitoringState, DesiredMonitoring]):
     """Start Prometheus and the mysqld exporter on a manager, and a node exporter on every node.
+
+    An idle container on every manager keeps Prometheus's image there for a failover.
 
     Raises:
         OutOfOrder: There is no swarm.

@@ -27,8 +27,6 @@ from swarmbook.phases.overlay.discovery import ensure_discovery
 from swarmbook.phases.overlay.endpoints import anchor_stack
 
 _SERVICE_NAME = "anchor"
-#: Exits promptly on SIGTERM. A waiting shell handles the signal, whereas ``sleep`` as PID 1 ignores it.
-_IDLE_COMMAND = 'trap "exit 0" TERM; sleep infinity & wait'
 
 
 @dataclass(frozen=True)
@@ -58,7 +56,7 @@ def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
     name = anchor_stack(params.overlay_network)
     service = {
         "image": image,
-        "entrypoint": ["sh", "-c", _IDLE_COMMAND],
+        "entrypoint": ["sh", "-c", stack.IDLE_COMMAND],
         "user": "65534",  # Run as the user nobody, which owns no files.
         "networks": ["overlay"],
         "read_only": True,

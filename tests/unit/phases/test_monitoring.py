@@ -22,7 +22,7 @@ from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.monitoring.alertmanager import delivery_result
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
-from swarmbook.components.monitoring.services import stack_document
+from swarmbook.components.monitoring.services import node_identity_line, stack_document
 from swarmbook.diagnosis.metrics import render_prometheus_text, row_metrics
 from swarmbook.diagnosis.status import NodeStatus
 from swarmbook.model.health import ClusterStatus, ContainerState, EngineState, GaleraState, Role, SwarmState
@@ -117,9 +117,9 @@ def test_monitoring_publishes_no_ports_and_runs_no_container_as_root() -> None:
     )
     for name, service in made["services"].items():
         assert "ports" not in service, name
-        assert service["networks"] == ["overlay"]
+        assert service["networks"] == (["host"] if name == "image-keeper" else ["overlay"])
         assert service["cap_drop"] == ["ALL"] and "cap_add" not in service and service["read_only"] is True
-        assert all(secret["mode"] == 0o400 and secret["uid"] == "65534" for secret in service["secrets"])
+        assert all(secret["mode"] == 0o400 and secret["uid"] == "65534" for secret in service.get("secrets", ()))
         assert service["deploy"]["labels"]["swarmbook.cluster"] == "lab"
     writable = [
         volume
@@ -132,6 +132,31 @@ def test_monitoring_publishes_no_ports_and_runs_no_container_as_root() -> None:
     for image in ("prometheus", "exporters"):
         text = files("swarmbook.images").joinpath(image, "Dockerfile").read_text()
         assert "USER 65534" in text and "-perm /6000 -exec chmod a-s" in text
+
+
+def test_a_global_service_keeps_the_image_of_each_service_that_can_move() -> None:
+    tags = {"prometheus": "swarmbook/prometheus:x", "exporters": "swarmbook/exporters:x"}
+    services = stack_document(SHOP, "lab", tags, NAMES, CONFIGS)["services"].values()
+    keepers = [service for service in services if service["deploy"]["mode"] == "global"]
+    movable = [service for service in services if service not in keepers]
+    assert movable
+    for service in movable:
+        eligible = {*service["deploy"]["placement"]["constraints"], "node.labels.shop-watch == ready"}
+        assert any(
+            keeper["image"] == service["image"] and set(keeper["deploy"]["placement"]["constraints"]) <= eligible
+            for keeper in keepers
+        ), service["image"]
+
+
+def test_only_managers_must_keep_the_prometheus_image() -> None:
+    def problems(role: str, *running: str) -> list[str]:
+        services = frozenset({"node-exporter", "mysqld-exporter", "prometheus", *running})
+        identity = node_identity_line("n1", "192.0.2.1", 8501, role)
+        return services_not_running(MonitoringState({"n1": NodeServices(identity, services, healthy=True)}))
+
+    assert len(problems("manager")) == 1
+    assert not problems("manager", "image-keeper")
+    assert not problems("worker")
 
 
 def test_the_monitoring_account_has_no_privileges() -> None:

@@ -1,3 +1,3 @@
 case: a second run
-observed: {secrets: wanted, configs: wanted, specs: wanted, nodes: {sw1: {identity: wanted, running: [node-exporter, prometheus], healthy: true}, sw2: {identity: wanted, running: [node-exporter, mysqld-exporter]}, sw3: {identity: wanted, running: [node-exporter]}}}
+observed: {secrets: wanted, configs: wanted, specs: wanted, nodes: {sw1: {identity: wanted, running: [image-keeper, node-exporter, prometheus], healthy: true}, sw2: {identity: wanted, running: [image-keeper, node-exporter, mysqld-exporter]}, sw3: {identity: wanted, running: [image-keeper, node-exporter]}}}
 changes: []

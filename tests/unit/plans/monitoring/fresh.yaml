@@ -24,3 +24,4 @@ changes:
 - {host: cluster, action: deploy, things: [galera-watch_prometheus]}
 - {host: cluster, action: deploy, things: [galera-watch_node-exporter]}
 - {host: cluster, action: deploy, things: [galera-watch_mysqld-exporter]}
+- {host: cluster, action: deploy, things: [galera-watch_image-keeper]}
