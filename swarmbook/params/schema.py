@@ -532,7 +532,7 @@ class Params(BaseModel):
     galera_gcache_mb: int = _param(128, "07", "size of the Galera write-set cache (gcache), in MiB", ge=16, le=99999)
     with_endpoint: bool = _param(
         False,
-        "11 20",
+        "11 20 24",
         "deploy the writer and reader endpoints (adds notebook 20 to every run)",
     )
     with_notebooks: list[Annotated[int, Field(ge=40, le=89)]] = _param(

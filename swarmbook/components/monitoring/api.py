@@ -17,6 +17,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import monitoring_service
 from swarmbook.components.galera.sql import ContainerAddress, container_address_probe
+from swarmbook.components.monitoring.config import ENDPOINT_JOB
 from swarmbook.model.command import Via
 from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
@@ -126,7 +127,7 @@ class Prometheus:
                         line(str(each["lastError"])),
                     )
                     for each in found
-                    if each["labels"]["job"] != "alertmanager"
+                    if each["labels"]["job"] not in ("alertmanager", ENDPOINT_JOB)
                 ),
                 key=lambda target: (target.job, target.node),
             )

@@ -9,11 +9,15 @@ from typing import Any
 import yaml
 
 from swarmbook.components.ca_rotation import expiry_alert_days
-from swarmbook.components.galera.members import member_name, monitoring_service, monitoring_stack
+from swarmbook.components.galera.members import ROLES, endpoint_name, member_name, monitoring_service, monitoring_stack
 from swarmbook.params import Params
 
 #: The scrape jobs: node exporters, the members' agents, the members through the mysqld exporter, and Consul servers.
 JOBS = ("node", "member", "mysqld", "consul")
+#: The scrape job that logs in through the endpoint. Its targets are the endpoint's roles, not nodes.
+ENDPOINT_JOB = "endpoint"
+#: Logins through the endpoint must fail for at least this many seconds, which is longer than a failover takes.
+_MIN_ENDPOINT_OUTAGE_S = 30
 _PLACEHOLDER = re.compile(r"@\{(\w+)\}")
 #: An alert that fires constantly. An external service detects broken alerting when these notifications stop.
 _HEARTBEAT = {
@@ -75,6 +79,7 @@ def rules_yaml(params: Params) -> str:
     values: dict[str, object] = {
         "for": f"{params.watch_alert_for}s",
         "for_s": params.watch_alert_for,
+        "endpoint_for": f"{max(params.watch_alert_for, _MIN_ENDPOINT_OUTAGE_S)}s",
         "recent": f"{2500 * params.watch_interval}ms",
         "members": len(params.members()),
         "names": "|".join(member_name(params, node) for node in params.members()),
@@ -101,6 +106,35 @@ def rules_yaml(params: Params) -> str:
     return yaml.safe_dump({"groups": rules}, sort_keys=False)
 
 
+def _through_mysqld_exporter(params: Params) -> dict[str, Any]:
+    """Return the settings of a job whose targets the exporter logs in to, by a name in the servers' certificates."""
+    return {
+        "metrics_path": "/probe",
+        "relabel_configs": [
+            {"source_labels": ["__address__"], "target_label": "__param_target"},
+            {"target_label": "__address__", "replacement": f"{monitoring_service(params, 'mysqld-exporter')}:9104"},
+        ],
+    }
+
+
+def _endpoint_job(params: Params) -> dict[str, Any]:
+    names = {role: endpoint_name(params, role) for role in ROLES}
+    return {
+        "job_name": ENDPOINT_JOB,
+        "static_configs": [
+            {"targets": [f"{name}:3306"], "labels": {"role": role, "instance": name}} for role, name in names.items()
+        ],
+        **_through_mysqld_exporter(params),
+        # Without this parameter, the exporter runs all its collectors.
+        "params": {"collect[]": ["global_variables"]},
+        # Keep only the result of the login, under its own name. Otherwise queries would count a member twice.
+        "metric_relabel_configs": [
+            {"source_labels": ["__name__"], "regex": "mysql_up", "action": "keep"},
+            {"target_label": "__name__", "replacement": "swarmbook_endpoint_up"},
+        ],
+    }
+
+
 def prometheus_yml(params: Params) -> str:
     """Return Prometheus's configuration.
 
@@ -111,14 +145,7 @@ def prometheus_yml(params: Params) -> str:
     job_settings: dict[str, dict[str, Any]] = {
         "node": {},
         "member": {},
-        # Prometheus scrapes the exporter, which connects to the member by the name in its certificate.
-        "mysqld": {
-            "metrics_path": "/probe",
-            "relabel_configs": [
-                {"source_labels": ["__address__"], "target_label": "__param_target"},
-                {"target_label": "__address__", "replacement": f"{monitoring_service(params, 'mysqld-exporter')}:9104"},
-            ],
-        },
+        "mysqld": _through_mysqld_exporter(params),
         "consul": {
             "scheme": "https",
             "metrics_path": "/v1/agent/metrics",
@@ -135,6 +162,8 @@ def prometheus_yml(params: Params) -> str:
         }
         for job in JOBS
     ]
+    if params.with_endpoint:
+        jobs.append(_endpoint_job(params))
     interval = f"{params.watch_interval}s"
     settings = {
         "global": {

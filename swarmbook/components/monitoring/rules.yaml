@@ -1,6 +1,7 @@
 # The alert rules. Phase 24 replaces these placeholders:
 #   @{for}       watch_alert_for: how long something has to be wrong
 #   @{for_s}     the same, as a number of seconds
+#   @{endpoint_for} the same, but at least 30 s
 #   @{recent}    two and a half scrape intervals
 #   @{members}   members that are wanted
 #   @{names}     a regular expression that matches the configured members' names
@@ -157,6 +158,21 @@ groups:
           what: "No member accepts writes."
           next: "swarmbook explain no-writer"
 
+      # The mysqld exporter logs in through each role, as an application does. HAProxy holds a client while it has no
+      # member, so a failed login may also appear as a scrape that timed out. A standby is expected to have no writer.
+      # If the exporter cannot log in to any member directly, the endpoint is not the cause, and TargetDown pages.
+      - alert: EndpointDown
+        expr: >-
+          max by (role, instance) (up{job="endpoint"})
+          unless on(role) swarmbook_endpoint_up == 1
+          unless on(role) (up{job="endpoint",role="writer"} and on() swarmbook_member_follows > 0)
+          and on() mysql_up == 1
+        for: "@{endpoint_for}"
+        labels: {severity: page}
+        annotations:
+          what: "Logins through the endpoint {{ $labels.instance }} fail."
+          next: "swarmbook status PARAMS; then: swarmbook run PARAMS --only 20"
+
       # The agents never report two writers (decision 0035), so this rule checks the servers. Two writable servers mean that
       # someone has turned off read_only, or that an agent hangs. Only recent samples count: after a restart, Prometheus
       # would otherwise report a failed writer's last sample for five minutes.
@@ -236,7 +252,7 @@ groups:
 
       # The other rules cannot detect problems on a target that is not scraped.
       - alert: TargetDown
-        expr: up{job!="alertmanager"} == 0 or mysql_up == 0
+        expr: up{job!~"alertmanager|endpoint"} == 0 or mysql_up == 0
         for: "@{for}"
         labels: {severity: page}
         annotations:
@@ -275,7 +291,7 @@ groups:
 
       # config.py lists the metrics. While a target is down, TargetDown reports that instead.
       - alert: MetricMissing
-        expr: swarmbook:nodes_without_metric > 0 unless on() (up == 0 or mysql_up == 0)
+        expr: swarmbook:nodes_without_metric > 0 unless on() (up{job!="endpoint"} == 0 or mysql_up == 0)
         for: 10m
         labels: {severity: page}
         annotations:

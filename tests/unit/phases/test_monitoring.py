@@ -111,6 +111,20 @@ def test_prometheus_is_configured_with_all_scrape_jobs() -> None:
     }  # fmt: skip
 
 
+def test_both_roles_of_the_endpoint_are_scraped_through_the_exporter() -> None:
+    params = SHOP.model_copy(update={"with_endpoint": True}).view("24")
+    jobs = {job["job_name"]: job for job in yaml.safe_load(prometheus_yml(params))["scrape_configs"]}
+    targets = {config["labels"]["role"]: config["targets"] for config in jobs["endpoint"]["static_configs"]}
+    assert targets == {"writer": ["shop-writer:3306"], "reader": ["shop-reader:3306"]}
+    assert jobs["endpoint"]["relabel_configs"] == jobs["mysqld"]["relabel_configs"]
+
+
+@pytest.mark.parametrize(("alert_for", "expected"), [(0, "30s"), (120, "120s")])
+def test_the_endpoint_alert_waits_longer_than_a_failover(alert_for: int, expected: str) -> None:
+    delays = {rule["alert"]: rule.get("for") for rule in alerts(Params(watch_alert_for=alert_for))}
+    assert delays["EndpointDown"] == expected
+
+
 def test_monitoring_publishes_no_ports_and_runs_no_container_as_root() -> None:
     made = stack_document(
         SHOP, "lab", {"prometheus": "swarmbook/prometheus:x", "exporters": "swarmbook/exporters:x"}, NAMES, CONFIGS

@@ -12,7 +12,8 @@ from swarmbook.params import Params
 PARAMS = Params(nodes=["n1"], swarm_managers=1, with_backups=True, mariadb_binlog_days=7, alert_heartbeat="env:URL")
 #: The labels and values of a healthy cluster's series. Any other metric has one series with the value 0.
 HEALTHY = {
-    "up": (['job="consul"', 'job="alertmanager"'], "1"),
+    "up": (['job="consul"', 'job="alertmanager"', 'job="endpoint",role="reader"'], "1"),
+    "swarmbook_endpoint_up": (['role="reader"'], "1"),
     "swarmbook_certificate_end_seconds": (['purpose="engine"', 'purpose="consul"', 'job="member"'], "100000000"),
     "swarmbook_archive_last_seconds": (['database="galera"'], "0+60"),
     **dict.fromkeys(
