@@ -18,6 +18,8 @@ JOBS = ("node", "member", "mysqld", "consul")
 ENDPOINT_JOB = "endpoint"
 #: Logins through the endpoint must fail for at least this many seconds, which is longer than a failover takes.
 _MIN_ENDPOINT_OUTAGE_S = 30
+#: Seconds, in addition to two scrape intervals, that a new Prometheus may need to scrape every target.
+_WARM_UP_S = 30
 _PLACEHOLDER = re.compile(r"@\{(\w+)\}")
 #: An alert that fires constantly. An external service detects broken alerting when these notifications stop.
 _HEARTBEAT = {
@@ -80,6 +82,7 @@ def rules_yaml(params: Params) -> str:
         "for": f"{params.watch_alert_for}s",
         "for_s": params.watch_alert_for,
         "endpoint_for": f"{max(params.watch_alert_for, _MIN_ENDPOINT_OUTAGE_S)}s",
+        "warm_up": f"{2 * params.watch_interval + _WARM_UP_S}s",
         "recent": f"{2500 * params.watch_interval}ms",
         "members": len(params.members()),
         "names": "|".join(member_name(params, node) for node in params.members()),

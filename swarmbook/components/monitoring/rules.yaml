@@ -3,6 +3,7 @@
 #   @{for_s}     the same, as a number of seconds
 #   @{endpoint_for} the same, but at least 30 s
 #   @{recent}    two and a half scrape intervals
+#   @{warm_up}   the time that a new Prometheus may need to scrape every target
 #   @{members}   members that are wanted
 #   @{names}     a regular expression that matches the configured members' names
 #   @{managers}  managers, and so Consul servers, that are wanted
@@ -21,13 +22,19 @@ groups:
         expr: vector(@{members})
       - record: swarmbook:managers_wanted
         expr: vector(@{managers})
+      # A new Prometheus evaluates its rules before it has found its targets, and may start before the exporters.
+      # Rules that treat a missing sample as a failure therefore require this series.
+      - record: swarmbook:warmed_up
+        expr: swarmbook:members_wanted offset @{warm_up}
 
   - name: galera
     rules:
       # The database serves with a member missing, but may not survive another failure. Uses the largest cluster size that
       # any server reports, or 0 if no server responds.
       - alert: GaleraSizeBelowWanted
-        expr: (max(mysql_global_status_wsrep_cluster_size) or vector(0)) < on() swarmbook:members_wanted
+        expr: >-
+          (max(mysql_global_status_wsrep_cluster_size) or (vector(0) and on() swarmbook:warmed_up))
+          < on() swarmbook:members_wanted
         for: "@{for}"
         labels: {severity: page}
         annotations:
@@ -252,7 +259,7 @@ groups:
 
       # The other rules cannot detect problems on a target that is not scraped.
       - alert: TargetDown
-        expr: up{job!~"alertmanager|endpoint"} == 0 or mysql_up == 0
+        expr: (up{job!~"alertmanager|endpoint"} == 0 or mysql_up == 0) and on() swarmbook:warmed_up
         for: "@{for}"
         labels: {severity: page}
         annotations:
@@ -271,7 +278,7 @@ groups:
 
       # This alert is also sent to the failing receiver, so it lasts until that receiver works again.
       - alert: AlertDeliveryFailing
-        expr: swarmbook:alert_delivery_failing or absent(up{job="alertmanager"} == 1)
+        expr: swarmbook:alert_delivery_failing or (absent(up{job="alertmanager"} == 1) and on() swarmbook:warmed_up)
         for: "@{for}"
         labels: {severity: page}
         annotations:
@@ -289,9 +296,21 @@ groups:
         annotations:
           what: "A {{ $labels.scope }} silence lasts until {{ $value | humanizeTimestamp }}."
 
+      # Until a backup exists, the schedulers report the current time as that of the oldest backup. The first backup of a
+      # large database may take hours. It no longer counts as running after a failure, or after a day.
+      - record: swarmbook:first_backup_running
+        expr: >-
+          time() - min(swarmbook_backup_oldest_seconds{database="@{database}"}) < 600
+          and sum(swarmbook_backup_failures{database="@{database}",task="backup"}) == 0
+          unless on() swarmbook_backup_oldest_seconds{database="@{database}"} offset 1d
+
       # config.py lists the metrics. While a target is down, TargetDown reports that instead.
       - alert: MetricMissing
-        expr: swarmbook:nodes_without_metric > 0 unless on() (up{job!="endpoint"} == 0 or mysql_up == 0)
+        expr: >-
+          swarmbook:nodes_without_metric > 0
+          unless on() (up{job!="endpoint"} == 0 or mysql_up == 0)
+          unless (swarmbook:nodes_without_metric{metric=~"swarmbook_(backup_last_scheduled|archive_last)_seconds.*"}
+          and on() swarmbook:first_backup_running)
         for: 10m
         labels: {severity: page}
         annotations:
@@ -303,7 +322,7 @@ groups:
       # Each manager runs a Consul server, so an unresponsive server suggests that the swarm has lost that manager. The engine's
       # own metrics are disabled, because they would need another open port.
       - alert: SwarmManagersLost
-        expr: (count(up{job="consul"} == 1) or vector(0)) < on() swarmbook:managers_wanted
+        expr: (count(up{job="consul"} == 1) or vector(0)) < on() swarmbook:managers_wanted and on() swarmbook:warmed_up
         for: "@{for}"
         labels: {severity: page}
         annotations:
@@ -322,15 +341,17 @@ groups:
   - name: backup
     rules:
       # `swarmbook backup --verify` (or your own job) writes this metric when a backup was restored and read, into a file
-      # /etc/swarmbook/metrics/NAME.prom of a node; from then on it has to be younger than @{verified} hours, and must not vanish. Where backups are
-      # taken, one has to have been restored.
+      # /etc/swarmbook/metrics/NAME.prom of a node; from then on it has to be younger than @{verified} hours, and must not vanish.
+      # The first test restore is due 26 hours after the first backup. Only the schedulers report the oldest backup, so
+      # Prometheus's own history dates the first manual backup.
       - alert: BackupAge
         expr: >-
           (time() - max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}) > @{verified} * 3600)
           or (max(present_over_time(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}[7d]))
           unless on() max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}))
-          or (max(swarmbook_backup_last_taken_seconds{database="@{database}"}
-          or swarmbook_backup_last_scheduled_seconds{database="@{database}"})
+          or (time() - min(swarmbook_backup_oldest_seconds{database="@{database}"}
+          or swarmbook_backup_last_taken_seconds{database="@{database}"} offset 26h
+          or swarmbook_backup_last_taken_seconds{database="@{database}"}) >= 26 * 3600
           unless on() max(swarmbook_backup_last_verified_seconds{database=~"@{database}|"}))
         for: "@{for}"
         labels: {severity: ticket}

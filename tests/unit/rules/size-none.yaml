@@ -6,7 +6,7 @@ tests:
     input_series:
       - {series: 'up{job="node",node="sw1"}', values: '1x12'}
     alert_rule_test:
-      - eval_time: 1m
+      - eval_time: 1m30s
         alertname: GaleraSizeBelowWanted
         exp_alerts:
           - exp_labels: {severity: page}
