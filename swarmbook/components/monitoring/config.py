@@ -124,8 +124,10 @@ def _endpoint_job(params: Params) -> dict[str, Any]:
     names = {role: endpoint_name(params, role) for role in ROLES}
     return {
         "job_name": ENDPOINT_JOB,
+        # The trailing dot turns off the DNS search domain. While HAProxy is down, the name would otherwise resolve
+        # through Consul, directly to a member.
         "static_configs": [
-            {"targets": [f"{name}:3306"], "labels": {"role": role, "instance": name}} for role, name in names.items()
+            {"targets": [f"{name}.:3306"], "labels": {"role": role, "instance": name}} for role, name in names.items()
         ],
         **_through_mysqld_exporter(params),
         # Without this parameter, the exporter runs all its collectors.

@@ -115,7 +115,7 @@ def test_both_roles_of_the_endpoint_are_scraped_through_the_exporter() -> None:
     params = SHOP.model_copy(update={"with_endpoint": True}).view("24")
     jobs = {job["job_name"]: job for job in yaml.safe_load(prometheus_yml(params))["scrape_configs"]}
     targets = {config["labels"]["role"]: config["targets"] for config in jobs["endpoint"]["static_configs"]}
-    assert targets == {"writer": ["shop-writer:3306"], "reader": ["shop-reader:3306"]}
+    assert targets == {"writer": ["shop-writer.:3306"], "reader": ["shop-reader.:3306"]}
     assert jobs["endpoint"]["relabel_configs"] == jobs["mysqld"]["relabel_configs"]
 
 
