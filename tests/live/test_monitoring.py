@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from importlib.resources import files
 from typing import Any
@@ -18,7 +20,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from swarmbook.params import load_params
 
-from .conftest import Lab, until
+from .conftest import ROOT, Lab, until
 
 pytestmark = pytest.mark.long
 
@@ -280,6 +282,36 @@ def test_a_missing_writer_raises_an_alert(lab: Lab) -> None:
     wait_until_cleared(lab, "WriterMissing", "TargetDown")
 
 
+def endpoint_logins(lab: Lab) -> dict[str, float]:
+    """Return the result of the last login through each role. A role is missing if its scrape timed out."""
+    logins = "{each.labels['role']: each.points[0][1] for each in asked.query('swarmbook_endpoint_up')}"
+    return dict(query_prometheus(lab, logins))
+
+
+def test_a_missing_endpoint_raises_an_alert_but_a_switchover_does_not(lab: Lab) -> None:
+    lab.ensure_built()
+    until(lambda: endpoint_logins(lab) == {"writer": 1, "reader": 1}, pause=1, why=lambda: str(endpoint_logins(lab)))
+
+    successor = next(each for each in NODES if each != writer(lab))
+    started = time.monotonic()
+    lab.book("switch-writer", successor).expect(0)
+    assert writer(lab) == successor
+    until(lambda: endpoint_logins(lab) == {"writer": 1, "reader": 1}, pause=1, why=lambda: str(endpoint_logins(lab)))
+    elapsed_s = round(time.monotonic() - started)
+    pages = f'count_over_time(ALERTS{{alertname="EndpointDown",alertstate="firing"}}[{elapsed_s}s])'
+    assert query_prometheus(lab, f"len(asked.query({pages!r}))") == 0
+
+    try:
+        with fires(lab, "EndpointDown"):
+            lab.machine(NODES[0]).sh("docker service rm galera-endpoint_writer")
+            until(lambda: not any(container(lab, node, "galera-endpoint_writer") for node in NODES), pause=0.5)
+        assert endpoint_logins(lab).get("writer") != 1
+        until(lambda: endpoint_logins(lab).get("reader") == 1, pause=1, why="the reader must still work")
+    finally:
+        lab.book("run", "--only", "20").expect(0)
+    wait_until_cleared(lab, "EndpointDown")
+
+
 def test_two_writable_members_raise_an_alert(lab: Lab) -> None:
     """A reader's agent is frozen, and the member is then made writable manually."""
     lab.ensure_built()
@@ -375,6 +407,34 @@ def test_prometheus_moves_to_another_manager_when_its_node_is_drained(lab: Lab) 
         lambda: len(query_prometheus(lab, "[t.node for t in asked.targets() if t.health == 'up']")) == 12,
         why=lambda: str(query_prometheus(lab, "[str(t) for t in asked.targets()]")),
     )
+
+
+def test_the_loss_of_the_prometheus_node_is_reported_after_the_documented_image_cleanup(lab: Lab) -> None:
+    lab.ensure_built()
+    (cleanup,) = re.findall(r"'(docker image prune [^']*)'", (ROOT / "docs" / "maintenance.md").read_text("utf-8"))
+    for node in NODES:
+        machine = lab.machine(node)
+        # The stopped containers of earlier tests would keep their images too.
+        machine.sh("docker container prune -f")
+        machine.sh("tar -cf - -C /etc passwd | docker import -c 'LABEL swarmbook.image=unused' - unused:1")
+        machine.sh(cleanup)
+        assert not machine.sh("docker images -q unused:1"), "the command must delete an unused image"
+        assert machine.sh("docker images -q --filter label=swarmbook.image=prometheus"), node
+
+    def members_down() -> list[str]:
+        done = lab.book("alerts", "--json")
+        # The exit code is 3 until Prometheus runs on another node.
+        alerts = done.json if done.code == 1 else []
+        return [alert["node"] for alert in alerts if alert["name"] == "GaleraMemberDown"]
+
+    wait_until_cleared(lab, "GaleraMemberDown")
+    lost = query_prometheus(lab, "asked.node")
+    lab.docker.api.kill(lab.machine(lost).container)
+    try:
+        until(lambda: lost in members_down(), timeout=180, pause=2, why=lambda: str(lab.book("alerts")))
+        assert query_prometheus(lab, "asked.node") != lost
+    finally:
+        lab.book("run").expect(0)
 
 
 def test_destroy_leaves_nothing(lab: Lab) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+import time
 
 import pytest
 
@@ -33,6 +34,16 @@ def changes(plan):
 def alerts_at(outside, path):
     bodies = [body for at, body in outside.hooks.received if at == path]
     return [alert["labels"] for body in bodies for alert in body["alerts"] if alert["status"] == "firing"]
+
+
+def test_a_new_cluster_sends_no_alert(lab, outside):
+    """This test must come first, because the others inject faults."""
+    lab.ensure_built()
+    # Wait longer than Prometheus's warm-up of 40 s, plus the 30 s of EndpointDown.
+    time.sleep(75)
+    assert alerts_at(outside, "/heartbeat"), "notifications must be delivered"
+    assert alerts_at(outside, "/page") == []
+    assert lab.book("alerts", "--json").expect(0).json == []
 
 
 def test_the_nodes_can_write_backups_and_archives_but_cannot_delete_them(lab, outside):
@@ -115,7 +126,7 @@ def test_an_alert_is_still_sent_when_the_alertmanager_node_is_lost(lab, outside)
         next(node for node in NODES if lab.machine(node).sh("docker ps -q --filter name=watch_prometheus")),
     )
     lab.book("run").expect(0)
-    until(lambda: {alert["name"] for alert in lab.book("alerts", "--json").json} <= {"BackupAge"}, pause=2)
+    until(lambda: lab.book("alerts").code == 0, pause=2)
 
 
 def test_losing_a_node_raises_an_alert_and_a_lost_cluster_can_be_recovered(lab, outside, tmp_path, make_lab):

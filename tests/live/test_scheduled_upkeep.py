@@ -179,4 +179,5 @@ scheduler._test_restore([each for each in scheduler._restic.contents().snapshots
 """
     lab.machine("u2").sh(f"docker exec $(docker ps -q --filter name=galera_backup_u2) python3 -c '{program}'")
     assert repository(lab).contents().test_restore_times
-    until(lambda: "BackupAge" not in {alert["name"] for alert in lab.book("alerts", "--json").json}, pause=2)
+    published = "grep -q swarmbook_backup_last_verified_seconds /etc/swarmbook/metrics-*/schedule.prom"
+    until(lambda: lab.machine("u2").try_sh(published)[0] == 0, pause=2)
