@@ -374,7 +374,7 @@ class Params(BaseModel):
     mariadb_database: OptionalDatabaseName = _param(
         "app", "07 08 09 14 15 30", "database of the application; created if it is missing"
     )
-    mariadb_user: OptionalUserName = _param("app", "07 08 09 14 15 29 30", "user with access to mariadb_database")
+    mariadb_user: OptionalUserName = _param("app", "07 08 09 14 15 28 29 30", "user with access to mariadb_database")
     mariadb_password: SecretReference = _param(
         "generate", "07 08 09 29 30", "password of mariadb_user: generate, env:NAME or file:PATH"
     )
@@ -398,7 +398,7 @@ class Params(BaseModel):
     )
     mariadb_admin: OptionalUserName = _param(
         "",
-        "07 08",
+        "07 08 28",
         "name of an optional remote administrator account with certificate login; swarmbook status prints the login command",
     )
     roll: Literal["", "members", "engines", "system"] = _param(
@@ -509,7 +509,9 @@ class Params(BaseModel):
     )
     alter_again: bool = _param(False, "15", "also run the statements that have already run; requires DESTROY")
     standby_of: LocalPath = _param(
-        "", "07 08 28", "parameter file of the source cluster that this standby replicates from; empty: not a standby"
+        "",
+        "07 08 12 27 28",
+        "parameter file of the source cluster that this standby replicates from; empty: not a standby",
     )
     takeover: Literal["no", "switch", "lost"] = _param(
         "no",
