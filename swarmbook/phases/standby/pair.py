@@ -19,7 +19,7 @@ from swarmbook.components.galera.users import Login, logins_probe
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.model.transcript import OtherCluster
 from swarmbook.params import Params
-from swarmbook.phases.standby.local_writes import local_writes_probe
+from swarmbook.phases.standby.local_writes import declared_account_writes, local_writes_probe
 from swarmbook.phases.standby.probe import MemberReplication, SourceRow, standby_member_probe
 from swarmbook.ssh.hosts import Host
 
@@ -208,17 +208,18 @@ def observe_pair(book: Book) -> ReplicationPair:
         source=source, standby=standby, upstream=upstream if upstream.members else None, login=login, source_errors=why
     )
     if pair.row is None:
-        return replace(pair, local_writes=find_local_writes(book, standby))
+        return replace(pair, local_writes=find_local_writes(book, standby, source))
     return pair
 
 
-def find_local_writes(book: Book, standby: ClusterState) -> dict[str, tuple[str, ...]]:
+def find_local_writes(book: Book, standby: ClusterState, source: Source) -> dict[str, tuple[str, ...]]:
     """Return the writes since the restore, for each restored node whose binary logs reach back to the restore."""
+    expected = declared_account_writes(book.params, source.params.mariadb_admin)
     by_node = {}
     for node, member in standby.members.items():
         if not member.backup_gtids:
             continue
-        writes = book.fleet[node].ask(local_writes_probe(book.params, node), quiet=True)
+        writes = book.fleet[node].ask(local_writes_probe(book.params, node, expected), quiet=True)
         if writes is not None:
             by_node[node] = writes
     return by_node

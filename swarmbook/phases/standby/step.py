@@ -81,7 +81,8 @@ def start_position(pair: ReplicationPair) -> str:
     elif pair.local_writes[node]:
         why = f"this cluster has accepted writes since the restore: {'; '.join(pair.local_writes[node][:5])}"
         advice = (
-            "stop this cluster's applications, and set event_scheduler: OFF in its mariadb_settings until it replicates; "
+            "stop this cluster's applications, change accounts only on the source, "
+            "and set event_scheduler: OFF in this cluster's mariadb_settings until it replicates; "
             f"then: {advice}"
         )
     else:
@@ -255,7 +256,7 @@ def _fence_new_standby(book: Book, seen: ReplicationPair) -> str:
             where=f"cluster {book.cluster.name}",
             next="swarmbook status PARAMS",
         )
-        return start_position(replace(seen, local_writes=find_local_writes(book, seen.standby)))
+        return start_position(replace(seen, local_writes=find_local_writes(book, seen.standby, seen.source)))
     except (SwarmbookError, KeyboardInterrupt):
         write_source_row(book, seen.standby, seen.standby.row or replace(fence, enabled=False))
         raise

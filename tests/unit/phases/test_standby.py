@@ -182,7 +182,7 @@ def test_a_copy_that_may_have_accepted_writes_is_refused(writes):
     ],
 )
 def test_only_swarmbooks_own_writes_are_expected_after_a_restore(write):
-    own = ["table swarmbook.writer", "statement DROP DATABASE IF EXISTS swarmbook_verify", "statement ALTER USER "]
+    own = ["table swarmbook.writer", "statement DROP DATABASE IF EXISTS swarmbook_verify", "statement FLUSH PRIVILEGES"]
     assert read_local_writes({"log": [f"after [{A}-{A}-5]", *own, "complete"]}, B) == ()
     assert read_local_writes({"log": ["after []", *own, write, "complete"]}, B) == (write,)
 
