@@ -18,8 +18,10 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.checks import Table
+from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import Refusal, parse_target, plan_restore
 from swarmbook.model.snapshots import Snapshot, possibly_later_backup
+from swarmbook.params import Params, load_params
 from swarmbook.state.ca_files import read_ca_file
 from swarmbook.state.cluster import Cluster
 
@@ -31,23 +33,50 @@ _REPOSITORIES_FILE = "repositories"
 
 def repository_address(book: Book) -> str:
     """Return the repository's address for restic. A local directory is returned as an absolute path."""
-    setting = book.params.backup_repository
+    return _address(*(_source_to_restore(book) or (book.cluster, book.params)))
+
+
+def _address(cluster: Cluster, params: Params) -> str:
+    setting = params.backup_repository
     if not setting:
-        return str(book.cluster.root / "backups" / book.cluster.name)
-    return setting if ":" in setting else str(book.cluster.root / Path(setting).expanduser())
+        return str(cluster.root / "backups" / cluster.name)
+    return setting if ":" in setting else str(cluster.root / Path(setting).expanduser())
+
+
+def _source_to_restore(book: Book) -> tuple[Cluster, Params] | None:
+    """Return the cluster in ``standby_of``, if this book restores that cluster's backup from a separate repository."""
+    params = book.params
+    if book.phase not in (PhaseId.RESTORE, PhaseId.RESTORE_COPY) or not (params.restore_cluster and params.standby_of):
+        return None
+    file = book.cluster.root / Path(params.standby_of).expanduser()
+    if not file.exists():
+        return None
+    source_params = load_params(file)
+    source = Cluster(source_params.cluster, book.cluster.root)
+    if source.name != params.restore_cluster or _address(source, source_params) == _address(book.cluster, params):
+        return None
+    return source, source_params
 
 
 def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
-    """Return the cluster's backup repository. The lock timeout ``lock_s`` defaults to ``backup_timeout``."""
-    params = book.params
-    password = book.cluster.secret(PASSWORD, params.backup_password)
-    ca = read_ca_file(params, "backup_ca_file")
+    """Return the cluster's backup repository. The lock timeout ``lock_s`` defaults to ``backup_timeout``.
+
+    A standby that restores a backup of its source gets the source's repository instead.
+    """
+    if source := _source_to_restore(book):
+        cluster, params = source
+        with cluster.read_only():
+            password = cluster.secret(PASSWORD, params.backup_password)
+    else:
+        cluster = book.cluster
+        params = book.params
+        password = cluster.secret(PASSWORD, params.backup_password)
     repository = ShardedRepository(
-        repository=repository_address(book),
+        repository=_address(cluster, params),
         password=password,
-        timeout_s=params.backup_timeout,
-        lock_s=lock_s or params.backup_timeout,
-        ca=ca,
+        timeout_s=book.params.backup_timeout,
+        lock_s=lock_s or book.params.backup_timeout,
+        ca=read_ca_file(params, "backup_ca_file"),
     )
     repository.on_change = partial(book.transcript.record, "here")
     return repository

@@ -24,10 +24,12 @@ FILES = {
     for path in (ROOT / "swarmbook" / folder).rglob("*.py")
 }
 #: Parameters that these functions and classes may read without a declaration. `Source` and `source_of` read another
-#: cluster's parameters. `member_probe` reads the port only if its caller requests it.
+#: cluster's parameters. `member_probe` reads the port only if its caller requests it. `_source_to_restore` reads
+#: its parameters only in notebooks 12 and 27.
 EXEMPT = {
     "Source": {"mariadb_port"},
     "source_of": {"mariadb_binlog_days", "mariadb_port", "with_endpoint"},
+    "_source_to_restore": {"restore_cluster", "standby_of"},
     "member_probe": {"mariadb_port"},
 }
 #: This function is skipped, because it creates a separate book with its own parameters.
