@@ -25,6 +25,8 @@ _FORMAT = Format("the recovery kit", 1)
 _MANIFEST = "kit.json"
 #: The file in the cluster's folder that stores the digest of its keys and secrets at the last export.
 _EXPORT_DIGEST_FILE = "kit.sha256"
+#: The file in a replacement cluster's folder that names the repository of the original cluster's schedulers.
+_RESERVED_REPOSITORY_FILE = "reserved-repository"
 #: In a kit's parameters, the placeholder for the folder into which the referenced files are unpacked.
 _FOLDER_PLACEHOLDER = "@KIT@"
 _SECRET_REFERENCE = re.compile(r"(?:^|(?<=[=: ]))(env|file):(.+)$")
@@ -57,6 +59,8 @@ class RecoveryKit:
         """Return the subset of this kit that is needed to build and restore a new cluster with another name."""
         kept = {key: value for key, value in self.parameters.items() if not _PARAMETERS_TO_RESET.fullmatch(key)}
         files = {path: content for path, content in self.files.items() if _FILES_FOR_NEW_CLUSTER.fullmatch(path)}
+        if self.parameters.get("with_backups"):
+            files[f"cluster/{_RESERVED_REPOSITORY_FILE}"] = str(self.parameters["backup_repository"]).encode()
         return RecoveryKit({**kept, "cluster": name}, files)
 
     def resolved_parameters(self, cluster: Cluster) -> dict[str, Any]:
@@ -140,6 +144,12 @@ def is_exported(cluster: Cluster) -> bool:
     """Tell whether a kit has been exported since the cluster's nodes, CAs or generated secrets last changed."""
     file = cluster.folder / _EXPORT_DIGEST_FILE
     return file.exists() and file.read_text("utf-8") == _digest(cluster)
+
+
+def reserved_repository(cluster: Cluster) -> str:
+    """Return the repository of the original cluster's schedulers; empty unless the cluster was built from its kit."""
+    file = cluster.folder / _RESERVED_REPOSITORY_FILE
+    return file.read_text("utf-8") if file.exists() else ""
 
 
 def read_kit(file: Path, identity: Path) -> RecoveryKit:

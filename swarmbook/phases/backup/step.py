@@ -20,6 +20,7 @@ from swarmbook.components.backup.chain import find_chain, with_fingerprint
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Sink, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
+from swarmbook.components.backup.ownership import refuse_reserved_repository
 from swarmbook.components.backup.pipes import stream_from_pipe
 from swarmbook.components.backup.repository import (
     contents_of,
@@ -164,6 +165,7 @@ class TakeBackup(Step[RepositoryState, Params]):
         params = book.params
         existing = contents_of(book, required=params.backup_maintain)
         contents = existing or Contents()
+        refuse_reserved_repository(book, contents)
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
         seen = RepositoryState(
             repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.segments),
