@@ -295,6 +295,7 @@ class Agent:
             position=poll.position,
             blocked_by=self._blocked_by,
             follows=poll.following.source if poll.following is not None else "",
+            standby_fenced=poll.following is not None and not poll.following.hosts,
             replica=self._replication.replica if poll.is_writer else None,
         )
         if status.writer == 200:

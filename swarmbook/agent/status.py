@@ -34,6 +34,7 @@ class Status:
     read_only: bool = True
     why: str = ""
     follows: str = ""
+    standby_fenced: bool = False  # whether `swarmbook standby` made the cluster read-only without starting replication
     replica: Replica | None = None
     reads: int = 503  # the HTTP status code for HAProxy's reader check
     full: bool = False  # whether max_connections is reached
@@ -69,6 +70,7 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
     }
     if fresh and status.follows:
         gauges["follows"] = True
+        gauges["standby_fenced"] = status.standby_fenced
     if fresh and status.replica is not None:
         gauges["replica_runs"] = status.replica.state == "runs"
         if status.replica.seconds is not None:

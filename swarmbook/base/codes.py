@@ -194,6 +194,7 @@ class Code(str, Enum):
     SNAPSHOT_UNKNOWN = "snapshot-unknown"
     STANDBY_CANNOT_READ = "standby-cannot-read"
     STANDBY_DIVERGED = "standby-diverged"
+    STANDBY_FENCED = "standby-fenced"
     STANDBY_LAGS = "standby-lags"
     STANDBY_NOT_SEEDED = "standby-not-seeded"
     STANDBY_OF_NOTHING = "standby-of-nothing"

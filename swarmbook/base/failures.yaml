@@ -820,7 +820,7 @@ standby-of-nothing:
 standby-not-seeded:
   title: The standby was not restored from a backup of its source
   codes: [standby-not-seeded]
-  means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, it accepted writes of its own after a restore or a promotion, or its binary logs do not reach back to the restore.
+  means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, it accepted writes or account changes of its own after a restore or a promotion, or its binary logs do not reach back to the restore.
   fix: |
     Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of SOURCE_NAME`.
     If the source has scheduled events, set `event_scheduler: OFF` in the standby's `mariadb_settings` until it replicates.
@@ -850,6 +850,19 @@ standby-diverged:
     Then run `swarmbook backup SOURCE_PARAMS`, and restore that new backup on the standby, as `docs/standby.md` describes.
   test: tests/unit/phases/test_standby.py::test_a_standby_refuses_a_source_whose_cluster_uuid_has_changed
 
+standby-fenced:
+  title: The standby command has left a cluster read-only
+  codes: [standby-fenced]
+  means: A switchover makes the source read-only before it promotes the standby. If the command is killed in between, neither cluster accepts writes. No cluster becomes writable by itself, because it cannot tell whether the other cluster was promoted.
+  fix: |
+    Run `swarmbook status` for both clusters, and choose the case that applies:
+
+    - If neither cluster accepts writes, finish the switchover with `swarmbook standby STANDBY_PARAMS --take-over switch`.
+    - If the standby is lost or cannot catch up, set `standby_of` in the source's file to the standby's file. Then run `swarmbook standby SOURCE_PARAMS --take-over lost`, which makes the source writable again.
+    - If the standby was promoted, set `standby_of` in the same way. Then run `swarmbook standby SOURCE_PARAMS`, which makes the former source replicate.
+    - If the setup of a new standby was interrupted, repeat `swarmbook standby STANDBY_PARAMS`.
+  test: tests/live/test_standby_production.py::test_a_killed_switchover_is_reported_and_can_be_finished
+
 standby-lags:
   title: The standby is too far behind, or its source still accepts writes
   codes: [standby-lags]
@@ -871,7 +884,7 @@ snapshot-of-another:
   codes: [snapshot-of-another]
   means: The snapshot's `cluster` or `mariadb_cluster_name` differs from yours. Nothing was changed.
   fix: |
-    To restore it anyway, repeat the restore with `--of CLUSTER`. For scheduled backups, set `backup_repository` to a repository that no other cluster uses.
+    To restore it anyway, repeat the restore with `--of CLUSTER`. A repository with scheduled backups holds only one cluster, so set `backup_repository` to a separate address for every other cluster.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another-series:

@@ -32,8 +32,9 @@ from swarmbook.state.cluster import Cluster
 def status(params: Params, as_json: bool) -> None:
     """Show the state of every node and how to connect.
 
-    Exits with code 1 if a node is unhealthy or there is no writer, and 3 if a node is unreachable.
+    Exits with code 1 if a node is unhealthy, there is no writer or a switchover is unfinished, and 3 if a node is unreachable.
     """
+    from swarmbook.diagnosis.standby import describe_fence, find_fence, mark_fenced
     from swarmbook.diagnosis.status import connection_instructions, describe_divergence, describe_outage, status_table
     from swarmbook.diagnosis.status import status as query_status
     from swarmbook.phases import certificates
@@ -41,12 +42,15 @@ def status(params: Params, as_json: bool) -> None:
     require_machines(params, "status")
     book = open_book(params)
     rows = query_status(book)
+    fence = find_fence(book, rows)
+    rows = mark_fenced(rows, fence)
+    problem = describe_outage(rows) or describe_fence(book, fence) or describe_divergence(rows)
     table = status_table(rows)
     say(
         json.dumps(table.to_json(), indent=2)
         if as_json
         else f"{table.to_text(terminal_width())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
-        + (describe_outage(rows) or describe_divergence(rows) or f"How to connect:\n{connection_instructions(book)}")
+        + (problem or f"How to connect:\n{connection_instructions(book)}")
     )
     book.close()
     if not all(row.reachable for row in rows):

@@ -21,6 +21,7 @@ from swarmbook.state.pki import KeyUsage, Purpose, reason_to_renew
 
 #: The file names of the TLS secrets with which a standby's members connect to the source.
 SECRETS = ("source_ca.pem", "source_cert.pem", "source_key.pem")
+_SOURCE_QUERY = "SELECT source FROM swarmbook.following WHERE id = 1 AND wanted = 1"
 
 
 @dataclass(frozen=True)
@@ -67,12 +68,21 @@ def replication_login(params: Params) -> tuple[str, str]:
 
 def replication_source_probe(service: str) -> Probe[str]:
     """Build a probe for the name of the source cluster. The probe returns an empty string unless this is a standby."""
+    return _source_probe(service, _SOURCE_QUERY)
+
+
+def fence_probe(service: str) -> Probe[str]:
+    """Build a probe for the cluster for which this cluster was made read-only without replicating. Empty if none."""
+    return _source_probe(service, f"{_SOURCE_QUERY} AND hosts = ''")
+
+
+def _source_probe(service: str, query: str) -> Probe[str]:
     script = sh(
         """@!{find}
 [ -n "$c" ] || exit 0
 @!{select} 2>/dev/null | as source""",
         find=find_container(service),
-        select=select_command("SELECT source FROM swarmbook.following WHERE id = 1 AND wanted = 1"),
+        select=select_command(query),
     )
     return Probe(script, lambda facts: line("".join(facts.get("source", ()))))
 

@@ -195,12 +195,23 @@ groups:
     rules:
       # No member replicates from the source cluster, or the source is unreachable. Its new commits do not reach the standby.
       - alert: StandbyStopped
-        expr: max(swarmbook_member_follows) > 0 unless on() max(swarmbook_member_replica_runs) > 0
+        expr: >-
+          max(swarmbook_member_follows) > 0 unless on() max(swarmbook_member_replica_runs) > 0
+          unless on() max(swarmbook_member_standby_fenced) > 0
         for: "@{for}"
         labels: {severity: page}
         annotations:
           what: "The standby is not replicating from its source."
           next: "swarmbook explain standby-cannot-read"
+
+      # A switchover was interrupted, or the former source has not become a standby yet. Only the other cluster can tell which.
+      - alert: StandbyFenced
+        expr: max(swarmbook_member_standby_fenced) > 0
+        for: "@{for}"
+        labels: {severity: page}
+        annotations:
+          what: "The standby command has left this cluster read-only, without replication. If a switchover was interrupted, neither cluster accepts writes."
+          next: "swarmbook status PARAMS; to finish an interrupted switchover: swarmbook standby STANDBY_PARAMS --take-over switch"
 
       # The replica is too slow, or is applying a schema change. A takeover would have to wait for the backlog, or lose it.
       - alert: StandbyBehind

@@ -212,6 +212,8 @@ def test_highest_gtids_keeps_the_highest_of_each_domain(
 def test_metrics_include_the_replica_state(replica: str, shown: bool) -> None:
     text = metrics(Status(follows="lab/galera", replica=parse_replica_status(replica)), False, True, True)
     assert "swarmbook_member_follows 1" in text
+    assert "swarmbook_member_standby_fenced 0" in text
+    assert "swarmbook_member_standby_fenced 1" in metrics(Status(follows="a/b", standby_fenced=True), False, True, True)
     assert f"swarmbook_member_replica_runs {int(shown)}" in text
     assert ("swarmbook_member_replica_behind_seconds 2" in text) is shown
     assert "follows" not in metrics(Status(), True, True, True)
