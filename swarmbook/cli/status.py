@@ -34,6 +34,7 @@ def status(params: Params, as_json: bool) -> None:
 
     Exits with code 1 if a node is unhealthy, there is no writer or a switchover is unfinished, and 3 if a node is unreachable.
     """
+    from swarmbook.diagnosis.restorable import restorable_summary
     from swarmbook.diagnosis.standby import describe_fence, find_fence, mark_fenced
     from swarmbook.diagnosis.status import connection_instructions, describe_divergence, describe_outage, status_table
     from swarmbook.diagnosis.status import status as query_status
@@ -42,16 +43,22 @@ def status(params: Params, as_json: bool) -> None:
     require_machines(params, "status")
     book = open_book(params)
     rows = query_status(book)
+    # Do not wait for these nodes again.
+    book.fleet.remove_hosts(row.node for row in rows if not row.reachable)
     fence = find_fence(book, rows)
     rows = mark_fenced(rows, fence)
     problem = describe_outage(rows) or describe_fence(book, fence) or describe_divergence(rows)
     table = status_table(rows)
-    say(
-        json.dumps(table.to_json(), indent=2)
-        if as_json
-        else f"{table.to_text(terminal_width())}\n\nCertificates expire in: {certificates.summary(book.cluster)}\n\n"
-        + (problem or f"How to connect:\n{connection_instructions(book)}")
-    )
+    if as_json:
+        say(json.dumps(table.to_json(), indent=2))
+    else:
+        sections = [
+            table.to_text(terminal_width()),
+            f"Certificates expire in: {certificates.summary(book.cluster)}",
+            restorable_summary(book),
+            problem or f"How to connect:\n{connection_instructions(book)}",
+        ]
+        say("\n\n".join(filter(None, sections)))
     book.close()
     if not all(row.reachable for row in rows):
         sys.exit(3)

@@ -32,8 +32,8 @@ def _metrics_probe(params: Params) -> Probe[list[tuple[str, int]]]:
     return Probe(script, read)
 
 
-def restorable_summary(book: Book, nodes: list[str]) -> str:
-    """Describe the latest restorable point and its last proof, as these nodes know them; empty without a backup."""
+def restorable_summary(book: Book) -> str:
+    """Describe the latest restorable point and its last proof, as the nodes know them; empty without a backup."""
     probe = _metrics_probe(book.params)
 
     def ask(host: Host) -> list[tuple[str, int]]:
@@ -43,7 +43,7 @@ def restorable_summary(book: Book, nodes: list[str]) -> str:
             return []
 
     # Sorting puts the highest value of each metric last.
-    samples = sorted(sample for samples in book.fleet.each(ask, nodes).values() for sample in samples)
+    samples = sorted(sample for samples in book.fleet.each(ask).values() for sample in samples)
     return describe_restorable(dict(samples))
 
 

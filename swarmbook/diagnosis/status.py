@@ -254,7 +254,7 @@ def connection_instructions(book: Book) -> str:
     """Return the commands with which an operator can reach the cluster's services."""
     params = book.params
     folder = book.cluster.folder
-    node = book.cluster.nodes[0]
+    node = min(book.cluster.nodes, key=lambda node: not book.ready([node.name]))
     lines = [f'  docker    eval "$(swarmbook env {node.name})" && docker node ls']
     tunnelled = [port for port in (params.consul_https_port, params.mariadb_port) if port and node.tunnelled(port)]
     if tunnelled:

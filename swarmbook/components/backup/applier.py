@@ -14,6 +14,8 @@ from swarmbook.base.sql_text import without_literals
 from swarmbook.ssh.commands import Script, sh
 
 RELAY_LOG = "relay.000001"
+#: This file must hold the path of the relay log before the server starts.
+RELAY_INDEX = "relay.index"
 _MAX_ERROR_CHARS = 1000
 _FILTERS = ("do_db", "ignore_db", "rewrite_db", "do_table", "ignore_table", "wild_do_table", "wild_ignore_table")
 _IS_APPLYING = """EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
@@ -22,7 +24,7 @@ _IS_APPLYING = """EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
 _APPLY_SQL = f"""SET @position = @@gtid_slave_pos//
 SET GLOBAL gtid_slave_pos = ''//
 SET GLOBAL {", ".join(f"replicate_{name} = ''" for name in _FILTERS)}//
-CHANGE MASTER TO MASTER_HOST = 'none', MASTER_USE_GTID = no, RELAY_LOG_FILE = '{{log}}', RELAY_LOG_POS = 4//
+CHANGE MASTER TO MASTER_HOST = 'none', MASTER_USE_GTID = no, RELAY_LOG_FILE = '{RELAY_LOG}', RELAY_LOG_POS = 4//
 START SLAVE SQL_THREAD//
 WHILE MASTER_GTID_WAIT('{{gtid}}', 0.2) AND {_IS_APPLYING} DO DO 0; END WHILE//
 STOP SLAVE//
@@ -37,7 +39,7 @@ def applier_options(folder: str) -> list[str]:
     """Return the options of a server that applies the relay log in ``folder``. They override the operator's settings."""
     return [
         f"--relay-log={folder}/relay",
-        f"--relay-log-index={folder}/relay.index",
+        f"--relay-log-index={folder}/{RELAY_INDEX}",
         f"--relay-log-info-file={folder}/relay.info",
         f"--master-info-file={folder}/master.info",
         "--server-id=1",
@@ -55,22 +57,10 @@ def applier_options(folder: str) -> list[str]:
     ]
 
 
-def apply_command(inside: Sequence[str], login: Sequence[str], folder: str, gtid: str) -> Script:
-    """Build the command that applies the relay log up to its last transaction, ``gtid``.
-
-    Args:
-        inside: The prefix that runs a command beside the server, if any.
-        folder: The folder of the relay log, as the server sees it.
-    """
-    log = f"{folder}/{RELAY_LOG}"
-    script = sh(
-        "echo @{log} > @{index} && mariadb @{login} --vertical --database=mysql --delimiter=// -e @{sql}",
-        log=log,
-        index=f"{folder}/relay.index",
-        login=login,
-        sql=_APPLY_SQL.format(log=log, gtid=gtid),
-    )
-    return sh("@{inside} sh -c @{script}", inside=inside, script=script)
+def apply_command(client: Sequence[str], gtid: str) -> Script:
+    """Build the command that applies the relay log up to its last transaction. ``client`` starts the server's client."""
+    sql = _APPLY_SQL.format(gtid=gtid)
+    return sh("@{client} --vertical --database=mysql --delimiter=// -e @{sql}", client=client, sql=sql)
 
 
 def require_applied(output: str, gtid: str, where: str) -> None:

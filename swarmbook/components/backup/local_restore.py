@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from swarmbook.base.wait import wait_for
-from swarmbook.components.backup.applier import RELAY_LOG, applier_options, apply_command, require_applied
+from swarmbook.components.backup.applier import RELAY_INDEX, RELAY_LOG, applier_options, apply_command, require_applied
 from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT, Reader, prepare_command, required_space
 from swarmbook.components.backup.relay_log import RelayLog
 from swarmbook.components.backup.sample_digests import Sample, restored_sample_probe
@@ -65,9 +65,11 @@ def restore_and_check(
         with _background_process(["sh", "-c", prepare_command(str(data))]) as prepare:
             if prepare.wait(timeout_s):
                 raise RestoreFailed("the backup cannot be prepared")
+        if replay is not None:
+            _write_relay_log(replay.log, data.parent)
         with _server(data, settings, timeout_s) as login:
             if replay is not None:
-                _replay(replay.log, data.parent, login, timeout_s)
+                _apply(replay.log, login, timeout_s)
                 restored = _ask(restored_sample_probe(["mariadb", *login], replay.sample.seed, timeout_s), timeout_s)
                 if differing := replay.sample.differing(restored):
                     raise RestoreFailed(f"these tables differ from the member's: {', '.join(differing)}"[:1000])
@@ -99,13 +101,17 @@ def _extract(stream: Iterable[bytes], data: Path, timeout_s: int) -> None:
             raise RestoreFailed("the backup cannot be extracted")
 
 
-def _replay(log: RelayLog, folder: Path, login: Sequence[str], timeout_s: int) -> None:
+def _write_relay_log(log: RelayLog, folder: Path) -> None:
     with (folder / RELAY_LOG).open("wb") as file:
         for chunk in log.chunks():
             _require_free_space(folder, 0)
             file.write(chunk)
+    (folder / RELAY_INDEX).write_text(f"{folder / RELAY_LOG}\n", "utf-8")
+
+
+def _apply(log: RelayLog, login: Sequence[str], timeout_s: int) -> None:
     if log.has_transactions:
-        command = ["sh", "-c", apply_command([], login, str(folder), log.end.gtid)]
+        command = ["sh", "-c", apply_command(["mariadb", *login], log.end.gtid)]
         result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout_s, check=False)
         if result.returncode:
             raise RestoreFailed(f"the archive cannot be replayed: {result.stderr.decode(errors='replace')[-300:]}")

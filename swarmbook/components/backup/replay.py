@@ -9,7 +9,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, SwarmbookError, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
-from swarmbook.components.backup.applier import RELAY_LOG, applier_options, apply_command, require_applied
+from swarmbook.components.backup.applier import RELAY_INDEX, RELAY_LOG, applier_options, apply_command, require_applied
 from swarmbook.components.backup.fetch import (
     BACKUP_SETTINGS,
     MOUNT_POINT,
@@ -128,7 +128,12 @@ def _send(book: Book, host: Host, log: RelayLog, size: int, image: str, name: st
     """Write the relay log into the restored data."""
     folders = [f"{folder}/{LOGS_FOLDER}", f"{folder}/{LOGS_FOLDER}/scratch"]
     host.run(sh("install -d -o @{user} -g @{user} -m 0750 @{folders}", user=MYSQL_UID, folders=folders))
-    write = sh("@!{unpack} > @{file}", unpack=DECOMPRESS, file=f"{_WORK_FOLDER}/{RELAY_LOG}")
+    write = sh(
+        "@!{unpack} > @{file} && echo @{file} > @{index}",
+        unpack=DECOMPRESS,
+        file=f"{_WORK_FOLDER}/{RELAY_LOG}",
+        index=f"{_WORK_FOLDER}/{RELAY_INDEX}",
+    )
     command = container_command(name, folder, image, program="sh", options=["-c", write])
     result = send_to_node(book, host, command=command, chunks=log.chunks(), size=size)
     if not result.ok:
@@ -144,7 +149,7 @@ def _apply(book: Book, host: Host, gtid: str, image: str, name: str, folder: str
     ]
     next_action = "the database was not changed; to try another point in time, repeat the restore with --to TIME"
     start_server(book, host, name, image=image, folder=folder, options=options, next=next_action)
-    command = apply_command(["docker", "exec", name], LOGIN, _WORK_FOLDER, gtid)
+    command = apply_command(["docker", "exec", name, "mariadb", *LOGIN], gtid)
     result = host.run(command, check=False, quiet=True, timeout_s=book.params.backup_timeout)
     if not result.ok:
         raise _replay_error(host.name, result.stderr)
