@@ -89,6 +89,8 @@ class InteractiveRecord:
         self._nb = v4.new_notebook(metadata={"language_info": {"name": "python"}})
         self._nb.cells = [v4.new_code_cell(code, metadata={"tags": ["parameters"]})]
         self._record = NotebookRecord(chapter.number, chapter.name, states.RUNNING, notebook=self._chapter.notebook)
+        #: The status and error of each cell whose last run did not complete, by its title and code.
+        self._failures: dict[tuple[str, str], tuple[str, dict[str, str]]] = {}
         self._evidence: RunRecorder | None = None
         self._began = time.monotonic()
         self._cell: Any = None
@@ -156,6 +158,7 @@ class InteractiveRecord:
             if data:
                 cell.outputs.append(v4.new_output("execute_result", data, metadata=metadata, execution_count=None))
         error = result.error_before_exec or result.error_in_exec
+        details: dict[str, str] = {}
         if error is not None:
             details = {"ename": type(error).__name__, "evalue": str(error)}
             cell.outputs.append(
@@ -170,6 +173,11 @@ class InteractiveRecord:
             timing.status = states.FAILED
         else:
             timing.status = states.COMPLETED
+        # Several cells can share a title, so only the same code counts as a retry.
+        cell_key = (self._title, cell.source)
+        self._failures.pop(cell_key, None)
+        if error is not None:
+            self._failures[cell_key] = (timing.status, details)
         timing.duration = (datetime.now(timezone.utc) - datetime.fromisoformat(timing.start_time)).total_seconds()
         step = recorded_step(cell, self._record.number, self._record.name, self._title)
         self._record = replace(self._record, steps=(*self._record.steps, step))
@@ -221,11 +229,10 @@ class InteractiveRecord:
     def _seal(self) -> None:
         """Conclude and sign the record, as if no further cell will run.
 
-        The last attempt of each step determines the notebook's outcome. A skipped step makes the outcome partial.
+        The last run of each cell determines the notebook's outcome. A skipped step makes the outcome partial.
         """
         assert self._evidence is not None
-        last = {step.title: step.status for step in self._record.steps}
-        status = next((word for word in last.values() if word != states.COMPLETED), states.COMPLETED)
+        status, error = next(reversed(self._failures.values()), (states.COMPLETED, None))
         number = self._record.number
         name = self._record.name
         skipped = [StepRecord(number, name, title, states.NOT_RUN) for title, _ in self._remaining_steps]
@@ -234,7 +241,7 @@ class InteractiveRecord:
             status=states.PARTIAL if skipped and status == states.COMPLETED else status,
             steps=(*self._record.steps, *skipped),
             seconds=round(time.monotonic() - self._began, 3),
-            error=None if status == states.COMPLETED else self._record.error,
+            error=error,
         )
         with contextlib.suppress(SwarmbookError), translate_errors(), self._evidence.ledger.exclusive():
             if isinstance(self._evidence, DraftRecorder):

@@ -77,11 +77,11 @@ def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[
     assert not list(root.glob("clusters/.records/lab/drafts/*"))
 
     summary = json.loads((run / "summary.json").read_text())
-    assert (summary["status"], summary["exit_code"]) == (states.PARTIAL, 1)
+    assert (summary["status"], summary["exit_code"]) == (states.FAILED, 1)
     (chapter,) = summary["chapters"]
     titles = ["Check the prerequisites", "A cell of one's own", "See what will be built", "A cell of one's own"]
     titles += [chapter["steps"][-1]["title"]]
-    assert "Skipped: " in (run / "report.html").read_text() and "parameters" in titles[-1]
+    assert "parameters" in titles[-1]
     ended = [states.COMPLETED, states.FAILED, states.COMPLETED, states.COMPLETED, states.NOT_RUN]
     assert [(step["title"], step["status"]) for step in chapter["steps"]] == list(zip(titles, ended))
     assert [step.get("unknown_effects", False) for step in chapter["steps"]] == [False, True, False, True, False]
@@ -108,10 +108,12 @@ def test_a_killed_kernel_loses_only_the_cell_in_progress(
         assert run_cell(source) == "ok"
     (run,) = (root / "runs" / "lab").glob("2*")
     assert (audit(run, root).exit_code, audit(run, root).status) == (0, states.PARTIAL)
+    assert "Skipped: " in (run / "report.html").read_text()
     first_version = shutil.copytree(run, root / "first")
-    assert run_cell("1 / 0") == "error"
+    assert run_cell("open('input').close()") == "error"
     assert (audit(run, root).status, len(read_record(run).failures)) == (states.FAILED, 1)
-    for source in ("1 / 1", *cells[3:]):
+    (root / "notebooks" / "input").touch()
+    for source in ("open('input').close()", *cells[3:]):
         assert run_cell(source) == "ok"
     assert audit(run, root).notes == ()
 
