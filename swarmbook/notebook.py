@@ -15,6 +15,7 @@ import sys
 from collections.abc import Mapping, MutableMapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+from weakref import WeakSet
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.external_errors import translate_errors
@@ -29,6 +30,7 @@ from swarmbook.model.notebooks import RUN_VARIABLE, UserNotebook, reference
 from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_files, home
+from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
 from swarmbook.params.names import LAB_FILE, adapt_examples
 from swarmbook.params.reading import runbook_params
@@ -46,6 +48,8 @@ __all__ = ["open_book", "warm"]
 _SHELL_BLOCK = re.compile(r"^```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
 #: The record of the running interactive notebook, if any. The list has at most one entry.
 _active_records: list[InteractiveRecord] = []
+#: The transcripts of the books that were opened with a parameter file. A notebook's record includes them.
+_other_transcripts: WeakSet[Transcript] = WeakSet()
 
 
 def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[str, Any] | None = None) -> Book:
@@ -73,6 +77,9 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         params = phase if isinstance(phase, Params) else load_params(os.fspath(phase))
         register_references(params.model_dump())
         book = Book("", params)
+        _other_transcripts.add(book.transcript)
+        for record in _active_records:
+            record.include(book.transcript)
         if params.hosts and is_standalone(params, ()):
             book.use_listed_hosts()
         return book
@@ -279,6 +286,8 @@ def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> 
         values = params.model_dump(exclude={"confirm"}, include=set(phase_params(book.phase)))
         chapter = NotebookJob(path, values, book.phase, PHASES[book.phase].name)
     _active_records.append(InteractiveRecord(chapter, book.cluster, book.transcript, interactive=interactive))
+    for transcript in _other_transcripts:
+        _active_records[-1].include(transcript)
     _active_records[-1].listen(shell)
 
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ast
 import atexit
 import contextlib
 import io
+import re
 import sys
 import time
 from dataclasses import replace
@@ -72,7 +74,7 @@ class InteractiveRecord:
 
     def __init__(self, chapter: NotebookJob, cluster: Cluster, transcript: Transcript, *, interactive: bool) -> None:
         self.cluster = cluster
-        self.transcript = transcript
+        self._transcripts = [transcript]
         self._chapter = chapter
         self._interactive = interactive
         nb = read_notebook(chapter.path)
@@ -97,6 +99,12 @@ class InteractiveRecord:
         self._title = ""
         self._shell: Any = None
 
+    def include(self, transcript: Transcript) -> None:
+        """Also record the requests of another book that the cells use."""
+        self._transcripts.append(transcript)
+        if self._evidence is not None:
+            transcript.set_ledger(self._evidence.ledger)
+
     # -- IPython events ---
 
     def listen(self, shell: Any) -> None:
@@ -106,17 +114,31 @@ class InteractiveRecord:
         shell.events.register("post_run_cell", self._after_cell)
         shell.display_pub.register_hook(self._on_display)
         atexit.register(self.close)
-        if opening := next((source for _, source in self._remaining_steps if "open_book(" in source), ""):
-            # The current cell calls open_book and is also a step, so record it too.
-            self._start_cell(opening)
+        running = _running_source(shell)
+        is_added_work = running not in self._sources and re.search(r"\bbook\b", running.partition("open_book(")[2])
+        # The current cell calls open_book. Record it too if it then uses the book.
+        if running in self._titles or is_added_work:
+            self._start_cell(running)
 
     def _before_cell(self, info: Any) -> None:
         source = str(info.raw_cell).strip()
         if source in self._ignored:
             return
-        # Skip a cell that calls open_book, because that call closes this record and starts a new one.
-        if source and "open_book(" not in source:
+        if source and not self._starts_new_record(source):
             self._start_cell(source)
+
+    def _starts_new_record(self, source: str) -> bool:
+        """Tell whether a cell passes a namespace to ``open_book``. With only a parameter file, this record continues."""
+        if "open_book(" not in source:
+            return False
+        try:
+            tree = ast.parse(self._shell.transform_cell(source))
+        except SyntaxError:
+            return False
+        calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call)]
+        return any(
+            ast.unparse(call.func).endswith("open_book") and len([*call.args, *call.keywords]) > 1 for call in calls
+        )
 
     def _start_cell(self, source: str) -> None:
         step = next((step for step in self._remaining_steps if step[1] == source), None)
@@ -148,9 +170,7 @@ class InteractiveRecord:
     def _after_cell(self, result: Any) -> None:
         cell = self._cell
         self._cell = None
-        for name in ("stdout", "stderr"):
-            if isinstance(stream := getattr(sys, name), _RecordingStream):
-                setattr(sys, name, stream.stream)
+        _restore_streams()
         if cell is None or self._evidence is None:
             return
         if result.result is not None:
@@ -204,7 +224,8 @@ class InteractiveRecord:
         self._evidence.notebook_began(self._chapter)
         if self._evidence.kernel_report is not None:
             KernelProbe(self._evidence.kernel_report.file).start()
-        self.transcript.set_ledger(self._evidence.ledger)
+        for transcript in self._transcripts:
+            transcript.set_ledger(self._evidence.ledger)
         if isinstance(self._evidence, DraftRecorder):
             self._evidence.publish()
 
@@ -255,6 +276,7 @@ class InteractiveRecord:
     def close(self) -> None:
         """Stop recording, and sign any events that are not signed yet."""
         atexit.unregister(self.close)
+        _restore_streams()
         if self._shell is not None:
             for event, callback in (("pre_run_cell", self._before_cell), ("post_run_cell", self._after_cell)):
                 with contextlib.suppress(ValueError):
@@ -263,7 +285,8 @@ class InteractiveRecord:
             self._shell = None
         if self._evidence is None:
             return
-        self.transcript.set_ledger(None)  # a sealed ledger must not be extended
+        for transcript in self._transcripts:
+            transcript.set_ledger(None)  # a sealed ledger must not be extended
         if not isinstance(self._evidence, DraftRecorder):
             self._seal()
         else:
@@ -274,8 +297,20 @@ class InteractiveRecord:
         self._evidence = None
 
 
+def _running_source(shell: Any) -> str:
+    """Return the code of the kernel's current execute request."""
+    request = getattr(shell, "parent_header", {})
+    return str(request.get("content", {}).get("code", "")).strip()
+
+
 def _is_inspection(cell: Any) -> bool:
     return {"bootstrap", "inspect"} <= set(cell.metadata.get("tags", ()))
+
+
+def _restore_streams() -> None:
+    for name in ("stdout", "stderr"):
+        if isinstance(stream := getattr(sys, name), _RecordingStream):
+            setattr(sys, name, stream.stream)
 
 
 def _now() -> str:

@@ -8,6 +8,7 @@ import pytest
 from jupyter_client.manager import start_new_kernel
 
 from swarmbook.model import states
+from swarmbook.record.reader import read_record
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("ssh-keygen")]
 
@@ -68,3 +69,16 @@ def test_only_the_same_cell_counts_as_a_retry(home, run_cells):
 
     assert run_cells("1 / 0", "total", "total = 0", "total") == ["error", "error", "ok", "ok"]
     assert outcome(home) == (states.FAILED, "ZeroDivisionError")
+
+
+def test_the_record_holds_the_requests_of_every_book(home, run_cells):
+    def commands_by_step():
+        return [[command.text for command in step.commands] for step in read_record(last_run(home)).steps]
+
+    second_book = 'with open_book("web.yaml") as other:\n    other.transcript.record("web", "touch a", 0, 0)'
+    assert run_cells(second_book, "# open_book(path, globals())\nsize = 2") == ["ok", "ok"]
+    assert commands_by_step() == [["touch a"], [], [], []]
+
+    edited_opening = f'{OPENING}\nbook.transcript.record("web", "touch b", 0, 0)'
+    assert run_cells(edited_opening, 'other.transcript.record("web", "touch c", 0, 0)') == ["ok", "ok"]
+    assert commands_by_step() == [["touch b"], ["touch c"], [], []]
