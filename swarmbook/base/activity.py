@@ -6,6 +6,8 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator
 
+from swarmbook.base.sql_text import mask_account_passwords
+
 __all__ = ["doing", "now"]
 
 #: The host and description of each activity, in start order. Each key is a unique object, so that two identical
@@ -45,7 +47,7 @@ def now() -> list[tuple[str, str]]:
         entries = [entry for entry in _activities.values() if entry[1]]
     where: dict[str, list[str]] = {}
     for place, what in entries:
-        names = where.setdefault(what, [])
+        names = where.setdefault(mask_account_passwords(what), [])
         if place and place not in names:
             names.append(place)
     return [(", ".join(sorted(names)), what) for what, names in where.items()]

@@ -34,6 +34,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.hints import insert_params_file
 from swarmbook.base.sanitize import sanitize_text
+from swarmbook.base.sql_text import mask_account_passwords
 
 __all__ = [
     "ERROR_MIME",
@@ -62,6 +63,11 @@ __all__ = [
 
 #: The MIME type under which a failed notebook cell outputs the error's structured data.
 ERROR_MIME = "application/vnd.swarmbook.error+json"
+
+
+def _cleaned(text: str) -> str:
+    """Prepare text for a record. It often comes from a host or a service, or quotes a user's command."""
+    return mask_account_passwords(sanitize_text(text))
 
 
 class SwarmbookError(Exception):
@@ -94,12 +100,10 @@ class SwarmbookError(Exception):
         next: str | None = None,
         code: Code | None = None,
     ) -> None:
-        super().__init__(what)
-        # The text often comes from a host, an engine or a service, so sanitize it.
-        self.what = sanitize_text(what)
-        self.where, self.wanted, self.seen, self.next = (
-            text and sanitize_text(text) for text in (where, wanted, seen, next)
-        )
+        self.what = _cleaned(what)
+        super().__init__(self.what)
+        self.where, self.wanted, self.seen = (text and _cleaned(text) for text in (where, wanted, seen))
+        self.next = next and sanitize_text(next)
         if code is not None:
             self.code = Code(code)
 

@@ -31,11 +31,21 @@ _CREDENTIAL_WORDS = re.compile(
 )
 _DEFINITION = re.compile(r"\s*(CREATE|ALTER)\b", re.I)
 _ROW_VALUES = re.compile(r"^(\s*(?:INSERT|REPLACE)\b.*?\bVALUES?\s*)\(.*", re.I | re.S)
-#: A password or a hash in an account statement, in any quoting of the shell.
-_ACCOUNT_PASSWORD = re.compile(
-    r"(\bIDENTIFIED\s+BY(?:\s+PASSWORD)?\s*|\b(?:VIA|WITH|OR)\s+\w+\s+(?:USING|AS|BY)\s*"
+#: The text before a password or a hash in an account statement.
+_PASSWORD_KEYWORDS = (
+    r"(?:\bIDENTIFIED\s+BY(?:\s+PASSWORD)?\s*|\b(?:VIA|WITH|OR)\s+\w+\s+(?:USING|AS|BY)\s*"  # noqa: S105 - a pattern
     r"|PASSWORD\s*\(\s*|\bMASTER_PASSWORD\s*=\s*|\bSET\s+PASSWORD\b[^=\n]{0,200}=\s*)"
-    r"""(?:\\?['"])+(?![\s;)])[^'"\n]+(?:\\?['"])+""",
+)
+#: The forms that an SQL quote has inside a shell command, longest first.
+_SINGLE_QUOTED_QUOTES = ["""'"'"'""".replace("'", """'"'"'"""), """'"'"'""", r"'\''"]
+_QUOTE = "|".join([*map(re.escape, _SINGLE_QUOTED_QUOTES), r"""\\*['"]"""])
+_CLOSING_QUOTE = r"""(?P=quote)(?=[\\'"]*(?:[\s;),]|$))"""
+#: A password without a closing quote extends to the end of its line.
+_ACCOUNT_PASSWORD = re.compile(
+    # Keywords that are a whole shell word, such as a pattern for grep, have no password.
+    rf"""(?P<shell_quote>['"]){_PASSWORD_KEYWORDS}(?P=shell_quote)\s"""
+    rf"|(?P<keywords>{_PASSWORD_KEYWORDS})(?P<quote>{_QUOTE})"
+    rf"(?P<password>(?:\\(?P=quote)|(?P=quote){{2}}|(?!{_CLOSING_QUOTE}).)*)(?P=quote)?",
     re.I,
 )
 
@@ -104,4 +114,10 @@ def without_credentials(statement: str) -> str:
 
 def mask_account_passwords(text: str) -> str:
     """Mask the passwords of account statements inside other text, such as a shell command."""
-    return _ACCOUNT_PASSWORD.sub(rf"\1'{MASK}'", text)
+
+    def replace(match: re.Match[str]) -> str:
+        if not match["password"]:
+            return match[0]
+        return f"{match['keywords']}{match['quote']}{MASK}{match['quote']}"
+
+    return _ACCOUNT_PASSWORD.sub(replace, text)

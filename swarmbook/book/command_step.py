@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed
 from swarmbook.base.secrets import mask
+from swarmbook.base.sql_text import mask_account_passwords
 from swarmbook.book.book import Book
 from swarmbook.book.host_step import HostStep, argument_error, cause_first
 from swarmbook.book.result import StepResult
@@ -118,7 +119,8 @@ def _check_probe(check: str, fix: str) -> Probe[_Outcome]:
     def read(facts: Facts) -> _Outcome:
         if "unsupported" in facts:
             return _Outcome(status=2, last_line="", unsupported=line(facts["unsupported"][0]))
-        return _Outcome(number(facts["status"][0]), line(mask("".join(facts.get("output", ())))))
+        output = mask_account_passwords(mask("".join(facts.get("output", ()))))
+        return _Outcome(number(facts["status"][0]), line(output))
 
     script = [*_trials(check), sh(_CHECK_SCRIPT, check=check)]
     if fix_trials := _trials(fix):
@@ -148,13 +150,19 @@ class _CommandStep(HostStep[_Outcome]):
         self._fix = fix
         self._instructions = instructions
 
+    def want(self, book: Book, seen: dict[str, _Outcome]) -> object:
+        # A plan pins this value. It needs the fix only if the description of the change hides a part of it.
+        hides_password = mask_account_passwords(self._fix) != self._fix
+        return self._fix if hides_password else book.params
+
     def plan(self, wanted: object, seen: dict[str, _Outcome]) -> list[Change]:
         for host, outcome in seen.items():
             self._refuse_unsupported_feature(host, outcome)
         failing = [host for host, outcome in seen.items() if outcome.status]
         if self._fix:
             return [Change.custom(host, f"run: {self._fix}") for host in failing]
-        return [Change(host, Action.AWAIT_PERSON, details=[mask(self._instructions)]) for host in failing]
+        instructions = mask_account_passwords(mask(self._instructions))
+        return [Change(host, Action.AWAIT_PERSON, details=[instructions]) for host in failing]
 
     def _refuse_unsupported_feature(self, host: str, outcome: _Outcome) -> None:
         for feature in self._features:

@@ -9,6 +9,7 @@ from enum import Enum
 from typing import Any
 
 from swarmbook.base.secrets import mask
+from swarmbook.base.sql_text import mask_account_passwords
 from swarmbook.model.change_fields import Field, Fields, FieldValue, fits, flatten, values_by_field
 
 __all__ = ["NEW_NODE", "WAITS", "Action", "Change", "Todo", "Word", "by_host", "refuse_unknown", "typed"]
@@ -304,10 +305,12 @@ class Change(Fields):
 
         Args:
             host: A node's name, or ``cluster``.
-            description: What will be done. Plans show it, and an approval covers exactly this text.
+            description: What will be done. Plans show it, and an approval covers exactly this text. Secrets and
+                the passwords of account statements are masked. To pin such a password, return it from ``want``.
             destructive: Require the confirmation DESTROY.
         """
-        return cls(host, Action.CUSTOM, details=[mask(description)], word=Word.DESTROY if destructive else None)
+        shown = mask_account_passwords(mask(description))
+        return cls(host, Action.CUSTOM, details=[shown], word=Word.DESTROY if destructive else None)
 
     @property
     def description(self) -> str:

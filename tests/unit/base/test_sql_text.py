@@ -75,3 +75,34 @@ def test_a_password_in_a_shell_command_is_masked(statement, quoted):
     masked = mask_account_passwords("mariadb -e " + quoted(f"{statement}; SELECT 1"))
     assert CANARY not in masked
     assert "SELECT 1" in masked
+
+
+SHELL_QUOTINGS = [
+    str,
+    '"{}"'.format,
+    repr,
+    shlex.quote,
+    lambda text: shlex.quote(shlex.quote(text)),
+    lambda text: "'" + text.replace("'", "'\\''") + "'",
+]
+
+
+@pytest.mark.parametrize("quoted", SHELL_QUOTINGS, ids=range(len(SHELL_QUOTINGS)))
+@pytest.mark.parametrize("password", [";zebra", ")zebra", " zebra", "it''szebra", "a'' zebra", "''zebra", 'a" zebra'])
+def test_a_password_with_special_characters_is_masked(password, quoted):
+    for statement in (f"ALTER USER a IDENTIFIED BY '{password}'", f"SET PASSWORD = PASSWORD('{password}')"):
+        masked = mask_account_passwords(quoted(f"{statement}; SELECT 1"))
+        assert CANARY not in masked and "SELECT 1" in masked
+        assert mask_account_passwords(masked) == masked
+
+
+@pytest.mark.parametrize(
+    "text", ["IDENTIFIED BY 'a\\' zebra'", "IDENTIFIED BY 'zebra", """IDENTIFIED BY '"'zebra'\""""]
+)
+def test_a_password_with_an_unclear_end_is_masked(text):
+    assert CANARY not in mask_account_passwords(text)
+
+
+@pytest.mark.parametrize("text", ["grep -c 'password(' f | grep 'x'", "IDENTIFIED BY '' REQUIRE SUBJECT '/CN=a'"])
+def test_text_without_a_password_is_unchanged(text):
+    assert mask_account_passwords(text) == text

@@ -291,3 +291,42 @@ def test_the_template_of_a_new_notebook_runs(params, home):
     result = CliRunner().invoke(main, ["run", params, "--only", "first.ipynb", "-p", f"folder={home}/my app"])
     assert result.exit_code == 0, result.output
     assert (home / "my app/example.conf").exists()
+
+
+def test_an_error_does_not_show_the_password_of_an_account_statement(book):
+    command = """echo "ALTER USER ann IDENTIFIED BY 'zebra'" >&2; false"""
+    for step in (
+        lambda: book.run(command),
+        lambda: ensure(book, "x", check="false", fix=command),
+        lambda: ensure(book, "x", check=command, instructions=command),
+    ):
+        with pytest.raises(SwarmbookError) as caught:
+            step()
+        assert "zebra" not in f"{caught.value} {caught.value!r} {book.transcript.since(0)}"
+
+
+@pytest.mark.slow
+def test_a_plan_pins_a_password_that_the_record_does_not_show(params, home, monkeypatch):
+    opening = """import os
+from swarmbook import ensure, open_book
+SQL = f"CREATE USER ann IDENTIFIED BY {os.environ['ANN']!r}"
+book = open_book("app.ipynb", globals())"""
+    step = f"""ensure(book, "account", check="test -e {home}/sql", fix=f'echo "{{SQL}}" > {home}/sql')"""
+    code = nbformat.v4.new_code_cell
+    cells = [
+        code("size: int = 1", metadata={"tags": ["parameters"]}),
+        code(opening),
+        code(step),
+    ]
+    nbformat.write(nbformat.v4.new_notebook(cells=cells), "app.ipynb")
+    monkeypatch.setenv("ANN", "zebra")
+    plan = swarmbook.plan(params, only="app.ipynb")
+    assert len(plan.changes) == 1
+
+    monkeypatch.setenv("ANN", "other")
+    assert not swarmbook.run(plan=plan).ok and not (home / "sql").exists()
+
+    monkeypatch.setenv("ANN", "zebra")
+    run = swarmbook.run(plan=plan)
+    assert run.ok and "zebra" in (home / "sql").read_text()
+    assert not any(b"zebra" in path.read_bytes() for path in run.folder.rglob("*.*"))
