@@ -20,6 +20,7 @@ class Via(str, Enum):
     DOCKER = "Docker API"
     CONSUL = "Consul API"
     PROMETHEUS = "Prometheus API"
+    CLOUD = "cloud API"
     TCP = "TCP"
 
 

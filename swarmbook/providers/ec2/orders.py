@@ -14,6 +14,7 @@ from swarmbook.base.files import write_private
 from swarmbook.model.transcript import Transcript
 from swarmbook.providers.ec2.api import Ec2Api
 from swarmbook.providers.ec2.types import Instance, Spec
+from swarmbook.providers.recording import cloud_request
 from swarmbook.render.progress import Progress
 
 #: Seconds after which an accepted order is certain to appear in the instance list.
@@ -70,23 +71,17 @@ class Orders:
             ProviderError: EC2 rejected the order.
         """
         token = self._token(spec.node)
-        started = time.monotonic()
-        exit_code = 0
-        outcome = ""
-        try:
-            self._api.order(spec, token)
-        except OrderUncertain as error:
-            self._wait_for_instance(spec, token, error)
-        except ProviderError as error:
-            exit_code = 1
-            outcome = error.seen or error.what
-            (self._folder / spec.node).unlink(missing_ok=True)
-            raise
-        finally:
-            seconds = time.monotonic() - started
-            self._transcript.record(
-                "here", spec.cli_command(self._api.region, token), exit=exit_code, seconds=seconds, output=outcome
-            )
+        with self._transcript.sending(cloud_request(spec.cli_command(self._api.region, token))) as request:
+            try:
+                self._api.order(spec, token)
+            except OrderUncertain as error:
+                request.error = error.seen or error.what
+                self._wait_for_instance(spec, token, error)
+            except ProviderError as error:
+                request.exit = 1
+                request.error = error.seen or error.what
+                (self._folder / spec.node).unlink(missing_ok=True)
+                raise
 
     def _wait_for_instance(self, spec: Spec, token: str, error: OrderUncertain) -> None:
         def poll() -> tuple[bool, str]:

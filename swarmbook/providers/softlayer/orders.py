@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection, Sequence
 from typing import Protocol, TypeVar
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, WaitTimeout
 from swarmbook.model.transcript import Transcript
+from swarmbook.providers.recording import cloud_request
 from swarmbook.providers.softlayer.api import SoftLayerApi
 from swarmbook.providers.softlayer.ssh_key import RegisteredKey
 from swarmbook.providers.softlayer.types import Instance, Spec
@@ -68,26 +68,17 @@ class Orders:
             OrderUncertain: The response was lost, and the instance has not appeared.
             ProviderError: SoftLayer rejected the order.
         """
-        started = time.monotonic()
-        exit_code = 0
-        outcome = ""
-        try:
-            return self._api.order(spec, [key_id])
-        except OrderUncertain as error:
-            outcome = f"no response; searched the account for {spec.fqdn}"
-            return self._wait_for_instance(spec, before, error)
-        except ProviderError as error:
-            exit_code = 1
-            outcome = error.seen or error.what
-            raise
-        finally:
-            self._transcript.record(
-                "here",
-                _cli_command(spec, key.label, tags, self._api.rehearsal),
-                exit=exit_code,
-                seconds=time.monotonic() - started,
-                output=outcome,
-            )
+        command = _cli_command(spec, key.label, tags, self._api.rehearsal)
+        with self._transcript.sending(cloud_request(command)) as request:
+            try:
+                return self._api.order(spec, [key_id])
+            except OrderUncertain as error:
+                request.error = error.seen or error.what
+                return self._wait_for_instance(spec, before, error)
+            except ProviderError as error:
+                request.exit = 1
+                request.error = error.seen or error.what
+                raise
 
     def _wait_for_instance(self, spec: Spec, before: Collection[int], error: OrderUncertain) -> int:
         """After a lost response, wait for a new instance with the ordered name and return its ID."""

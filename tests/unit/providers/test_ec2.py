@@ -27,6 +27,7 @@ from swarmbook.base.errors import (
     WaitTimeout,
 )
 from swarmbook.model.change import Action, Change
+from swarmbook.model.command import UNKNOWN_EXIT
 from swarmbook.model.health import MachineState
 from swarmbook.model.plan import read_plan
 from swarmbook.params.reading import mistakes_in
@@ -108,9 +109,11 @@ def test_an_order_with_a_lost_response_is_found(account: Account, link: FaultyLi
 def test_an_unconfirmed_order_is_resent_with_the_same_token(account: Account, link: FaultyLink) -> None:
     """EC2 launches at most one instance per client token, whatever happened to the first request."""
     link.fail_when = "before"
+    provider = account.provider()
     with raises(Code.ORDER_UNCERTAIN, "n1") as caught:
-        account.provider().provision(ORDER)
+        provider.provision(ORDER)
     assert caught.value.next and account.instances() == []
+    assert provider._book.transcript.since(0)[-1].exit == UNKNOWN_EXIT
     link.fail_when = ""
     account.provider().provision(ORDER)  # another process repeats the order soon afterwards
     first, second = link.tokens

@@ -11,6 +11,7 @@ import pytest
 
 from swarmbook.base.errors import OrderUncertain, ProviderError, WaitTimeout
 from swarmbook.base.wait import wait_for
+from swarmbook.model.command import UNKNOWN_EXIT
 from swarmbook.model.transcript import Transcript
 from swarmbook.providers.softlayer.orders import Orders
 from swarmbook.providers.softlayer.types import Instance, Spec
@@ -79,6 +80,28 @@ def test_an_order_is_recorded_as_an_slcli_command() -> None:
     assert transcript_of(SimpleNamespace(order=refuse_order, rehearsal=False), local_disk=True) == [
         ("here", command, 1)
     ]
+
+
+@pytest.mark.parametrize(
+    ("failure", "listed", "exit_code"),
+    [
+        (OrderUncertain("lost"), [], UNKNOWN_EXIT),
+        (OrderUncertain("lost"), [SW2], 0),
+        (KeyboardInterrupt(), [], UNKNOWN_EXIT),
+    ],
+)
+def test_an_order_without_a_response_is_unknown_until_its_instance_appears(
+    failure: BaseException, listed: list[Instance], exit_code: int
+) -> None:
+    def order(spec: Spec, keys: list[int]) -> int:
+        raise failure
+
+    transcript = Transcript()
+    api: Any = SimpleNamespace(order=order, rehearsal=False)
+    key: Any = SimpleNamespace(label="swarmbook-lab")
+    with contextlib.suppress(type(failure)):
+        Orders(api, lambda: listed, transcript, wait_for, 0).place(SPEC, key, 1, [], before=())
+    assert [entry.exit for entry in transcript.since(0)] == [exit_code]
 
 
 class Account:
