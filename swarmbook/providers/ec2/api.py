@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import re
+import shlex
 import sys
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -22,9 +23,11 @@ from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.external_errors import is_external
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import shell_quoted
+from swarmbook.model.transcript import Transcript
 from swarmbook.net.http import limit_responses
 from swarmbook.providers.ec2.credentials import credentials
 from swarmbook.providers.ec2.types import CLUSTER_TAG, Image, Instance, InstanceType, Rule, SecurityGroup, Spec, Subnet
+from swarmbook.providers.recording import cloud_request
 from swarmbook.ssh.probe import device, line, name, network, number, understood
 
 T = TypeVar("T")
@@ -109,6 +112,8 @@ class Ec2Api:
         self._credentials = credentials()
         self._timeout_s = timeout_s
         self._sleep = sleep
+        #: Receives each call that changes something, except an order. ``Orders`` records that with its outcome.
+        self.transcript = Transcript()
 
     @contextlib.contextmanager
     def _driver(self) -> Iterator[Any]:
@@ -283,17 +288,28 @@ class Ec2Api:
 
     def register_key(self, public: str, label: str) -> None:
         """Register a public SSH key."""
-        self._call(f"registering the SSH key {label}", lambda ec2: ec2.import_key_pair_from_string(label, public))
+        command = ["import-key-pair", "--key-name", label, "--public-key-material", "fileb:///dev/stdin"]
+        self._call(
+            f"registering the SSH key {label}", lambda ec2: ec2.import_key_pair_from_string(label, public), command
+        )
 
     def remove_key(self, label: str) -> None:
         """Delete a registered key pair."""
         key = SimpleNamespace(name=label)
-        self._call(f"removing the SSH key {label}", lambda ec2: ec2.delete_key_pair(key))
+        command = ["delete-key-pair", "--key-name", label]
+        self._call(f"removing the SSH key {label}", lambda ec2: ec2.delete_key_pair(key), command)
 
     def create_security_group(self, label: str, description: str, vpc: str) -> None:
         """Create a security group without inbound rules."""
         params = {"GroupName": label, "GroupDescription": description, "VpcId": vpc}
-        self._write(f"creating the security group {label}", "CreateSecurityGroup", params, "InvalidGroup.Duplicate")
+        command = ["create-security-group", "--group-name", label, "--description", description, "--vpc-id", vpc]
+        self._write(
+            f"creating the security group {label}",
+            "CreateSecurityGroup",
+            params,
+            command=command,
+            done="InvalidGroup.Duplicate",
+        )
 
     def change_rules(self, verb: str, group: str, rules: Collection[Rule]) -> None:
         """Add or remove a group's inbound rules. ``verb`` is ``Authorize`` or ``Revoke``."""
@@ -303,20 +319,30 @@ class Ec2Api:
             fields["IpRanges.1.CidrIp" if rule.is_range else "Groups.1.GroupId"] = rule.source
             params = {"GroupId": group, **{f"IpPermissions.1.{key}": value for key, value in fields.items()}}
             done = "InvalidPermission.Duplicate" if verb == "Authorize" else "InvalidPermission.NotFound"
-            self._write(f"changing the rules of {group}", f"{verb}SecurityGroupIngress", params, done)
+            command = [f"{verb.lower()}-security-group-ingress", "--group-id", group, *_rule_options(rule)]
+            self._write(
+                f"changing the rules of {group}", f"{verb}SecurityGroupIngress", params, command=command, done=done
+            )
 
     def set_security_groups(self, id: str, groups: Sequence[str]) -> None:
         """Replace an instance's security groups."""
         params = {"InstanceId": id, **{f"GroupId.{place}": group for place, group in enumerate(groups, 1)}}
-        self._write(f"setting the security groups of {id}", "ModifyInstanceAttribute", params)
+        command = ["modify-instance-attribute", "--instance-id", id, "--groups", *groups]
+        self._write(f"setting the security groups of {id}", "ModifyInstanceAttribute", params, command=command)
 
     def delete_security_group(self, id: str) -> None:
         """Delete a security group."""
         self._write(
-            f"deleting the security group {id}", "DeleteSecurityGroup", {"GroupId": id}, "InvalidGroup.NotFound"
+            f"deleting the security group {id}",
+            "DeleteSecurityGroup",
+            {"GroupId": id},
+            command=["delete-security-group", "--group-id", id],
+            done="InvalidGroup.NotFound",
         )
 
-    def _write(self, what: str, action: str, params: dict[str, str], done: str | None = None) -> None:
+    def _write(
+        self, what: str, action: str, params: dict[str, str], *, command: Sequence[str], done: str | None = None
+    ) -> None:
         """Call an action that changes something.
 
         ``done`` is the error code which means that an earlier attempt succeeded. That error is ignored.
@@ -329,15 +355,17 @@ class Ec2Api:
                 if _error_code(error) != done:
                     raise
 
-        self._call(what, write)
+        self._call(what, write, command)
 
     def start(self, id: str) -> None:
         """Start a stopped instance."""
-        self._call(f"starting instance {id}", lambda ec2: ec2.start_node(SimpleNamespace(id=id)))
+        command = ["start-instances", "--instance-ids", id]
+        self._call(f"starting instance {id}", lambda ec2: ec2.start_node(SimpleNamespace(id=id)), command)
 
     def terminate(self, id: str) -> None:
         """Terminate an instance, which also deletes its disks."""
-        self._call(f"terminating instance {id}", lambda ec2: ec2.destroy_node(SimpleNamespace(id=id)))
+        command = ["terminate-instances", "--instance-ids", id]
+        self._call(f"terminating instance {id}", lambda ec2: ec2.destroy_node(SimpleNamespace(id=id)), command)
 
     def order(self, spec: Spec, token: str) -> None:
         """Order one instance. This costs money.
@@ -368,11 +396,30 @@ class Ec2Api:
 
     # -- errors ------------------------------------------------------------------------------------------------
 
-    def _call(self, what: str, call: Callable[[Any], T], *, is_order: bool = False) -> T:
-        """Make an API call with retries. An order is retried only after rate limiting."""
+    @contextlib.contextmanager
+    def _recorded(self, command: Sequence[str]) -> Iterator[None]:
+        if not command:
+            yield
+            return
+        action, *options = command
+        text = shlex.join(["aws", "ec2", action, "--region", self.region, *options])
+        with self.transcript.sending(cloud_request(text)) as request:
+            try:
+                yield
+            except Exception as error:
+                request.error = _error_text(error)
+                if _is_api_error(error) and not _outcome_unknown(error):
+                    request.exit = 1
+                raise
+
+    def _call(self, what: str, call: Callable[[Any], T], command: Sequence[str] = (), *, is_order: bool = False) -> T:
+        """Make an API call with retries. An order is retried only after rate limiting.
+
+        ``command`` has the equivalent arguments of ``aws ec2``, with which each attempt is recorded.
+        """
         for pause in (*_RETRY_DELAYS_S, None):
             try:
-                with self._driver() as driver:
+                with self._driver() as driver, self._recorded(command):
                     return call(driver)
             except Exception as error:
                 if not is_external(error) and not isinstance(error, (ValueError, KeyError, TypeError, AttributeError)):
@@ -469,6 +516,12 @@ def _filter_params(filters: Mapping[str, Sequence[str]]) -> dict[str, str]:
         params[f"Filter.{place}.Name"] = key
         params |= {f"Filter.{place}.Value.{index}": value for index, value in enumerate(values, 1)}
     return params
+
+
+def _rule_options(rule: Rule) -> list[str]:
+    ports = ["--port", f"{rule.from_port}-{rule.to_port}"] if rule.to_port else []
+    source = "--cidr" if rule.is_range else "--source-group"
+    return ["--protocol", rule.protocol, *ports, source, rule.source]
 
 
 def _parse_image(field: Callable[[str], str]) -> Image:

@@ -89,7 +89,9 @@ class Ec2Provider:
 
     @cached_property
     def _api(self) -> Ec2Api:
-        return Ec2Api(self._book.params.ec2_region, self._book.params.ec2_endpoint)
+        api = Ec2Api(self._book.params.ec2_region, self._book.params.ec2_endpoint)
+        api.transcript = self._book.transcript
+        return api
 
     @cached_property
     def _image_choice(self) -> ImageChoice:

@@ -11,8 +11,9 @@ Writes are never retried. If the response to an order is lost, SoftLayer may sti
 from __future__ import annotations
 
 import contextlib
+import shlex
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
@@ -21,7 +22,9 @@ from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.external_errors import is_external
 from swarmbook.base.proxies import register_proxy_password
 from swarmbook.base.secrets import mask, register
+from swarmbook.model.transcript import Transcript
 from swarmbook.net.http import limit_responses
+from swarmbook.providers.recording import cloud_request
 from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, parse_price, parse_text
 from swarmbook.ssh.probe import understood
@@ -111,6 +114,8 @@ class SoftLayerApi:
         self._guests = SoftLayer.VSManager(self._client)
         self._sleep = sleep
         self._timeout_s = timeout_s
+        #: Receives each call that changes something, except an order. ``Orders`` records that with its outcome.
+        self.transcript = Transcript()
 
     def close(self) -> None:
         """Close the HTTP connections."""
@@ -185,6 +190,7 @@ class SoftLayerApi:
             self._write(
                 f"registering the SSH key {label}",
                 lambda: SoftLayer.SshKeyManager(self._client).add_key(public, label, notes)["id"],
+                ["sshkey", "add", label, "--in-file", "/dev/stdin", "--note", notes],
             )
         )
 
@@ -192,7 +198,11 @@ class SoftLayerApi:
         """Delete a registered SSH key."""
         import SoftLayer
 
-        self._write(f"removing the SSH key {id}", lambda: SoftLayer.SshKeyManager(self._client).delete_key(id))
+        self._write(
+            f"removing the SSH key {id}",
+            lambda: SoftLayer.SshKeyManager(self._client).delete_key(id),
+            ["sshkey", "remove", str(id)],
+        )
 
     def order(self, spec: Spec, key_ids: Iterable[int]) -> int:
         """Order one instance and return its ID. This costs money.
@@ -208,18 +218,44 @@ class SoftLayerApi:
 
     def tag(self, id: int, tags: Iterable[str]) -> None:
         """Replace an instance's tags."""
+        tags = list(tags)
         names = ",".join(tags)
-        self._write(f"tagging instance {id}", lambda: self._client.call("Virtual_Guest", "setTags", names, id=id))
+        command = ["vs", "edit", str(id), *(f"--tag={tag}" for tag in tags)]
+        self._write(
+            f"tagging instance {id}", lambda: self._client.call("Virtual_Guest", "setTags", names, id=id), command
+        )
 
     def power_on(self, id: int) -> None:
         """Power on an instance."""
-        self._write(f"powering on instance {id}", lambda: self._client.call("Virtual_Guest", "powerOn", id=id))
+        self._write(
+            f"powering on instance {id}",
+            lambda: self._client.call("Virtual_Guest", "powerOn", id=id),
+            ["vs", "power-on", str(id)],
+        )
 
     def cancel(self, id: int) -> None:
         """Cancel an instance, which deletes all its data."""
-        self._write(f"cancelling instance {id}", lambda: self._guests.cancel_instance(id))
+        self._write(f"cancelling instance {id}", lambda: self._guests.cancel_instance(id), ["vs", "cancel", str(id)])
 
     # -- errors ------------------------------------------------------------------------------------------------
+
+    @contextlib.contextmanager
+    def _recorded(self, command: Sequence[str]) -> Iterator[None]:
+        """Record a call as the equivalent arguments of ``slcli``. Without arguments, record nothing."""
+        if not command:
+            yield
+            return
+        text = shlex.join(["slcli", *command])
+        if self.rehearsal:
+            text += "  # REHEARSAL"
+        with self.transcript.sending(cloud_request(text)) as request:
+            try:
+                yield
+            except Exception as error:
+                request.error = _error_text(error)
+                if not _outcome_unknown(error):
+                    request.exit = 1
+                raise
 
     def _read(self, what: str, call: Callable[[], T]) -> T:
         for pause in (*_RETRY_DELAYS_S, None):
@@ -233,9 +269,10 @@ class SoftLayerApi:
             self._sleep(pause)
         raise AssertionError("not reached")
 
-    def _write(self, what: str, call: Callable[[], T]) -> T:
+    def _write(self, what: str, call: Callable[[], T], command: Sequence[str] = ()) -> T:
         try:
-            return call()
+            with self._recorded(command):
+                return call()
         except Exception as error:
             if not _is_call_error(error):
                 raise

@@ -77,9 +77,11 @@ class SoftLayerProvider:
     @cached_property
     def _api(self) -> SoftLayerApi:
         params = self._book.params
-        return self._injected_api or SoftLayerApi(
+        api = self._injected_api or SoftLayerApi(
             *endpoint(params.sl_endpoint, self._book.cluster.root, params.lab_base_image)
         )
+        api.transcript = self._book.transcript
+        return api
 
     # -- ownership ---------------------------------------------------------------------------------------------
 

@@ -619,3 +619,41 @@ def test_a_cleartext_endpoint_is_refused(account: Account) -> None:
     with raises(Code.CLEARTEXT_REFUSED):
         Ec2Api("eu-central-1", "http://ec2.example")
     assert Ec2Api("cn-north-1").endpoint == "https://ec2.cn-north-1.amazonaws.com.cn"
+
+
+@pytest.mark.slow
+def test_every_write_is_recorded(account: Account) -> None:
+    provider = account.provider(ec2_ssh_from=["192.0.2.7/32"])
+    provider.provision([Change("cluster", Action.SECURITY_GROUP, addresses=["192.0.2.7/32"]), *ORDER])
+    account.ec2.stop_instances(InstanceIds=[account.id_of("n1")])
+    provider.provision([Change("n1", Action.START_MACHINE)])
+    provider.destroy()
+    changes = [command for command in provider._book.transcript.since(0) if not command.read_only]
+    assert {command.exit for command in changes} == {0}
+    assert [command.text.split()[2] for command in changes] == [
+        "create-security-group",
+        "authorize-security-group-ingress",
+        "authorize-security-group-ingress",
+        "import-key-pair",
+        "run-instances",
+        "start-instances",
+        "terminate-instances",
+        "delete-security-group",
+        "delete-key-pair",
+    ]
+
+
+@pytest.mark.slow
+def test_each_attempt_of_a_write_is_recorded_with_its_outcome(
+    account: Account, no_pauses: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def time_out(*_: Any, **__: Any) -> None:
+        raise requests.ReadTimeout("read timed out")
+
+    api = account.provider()._api
+    with pytest.raises(ProviderError):
+        api.terminate("i-00000000000000000")
+    monkeypatch.setattr(LibcloudConnection, "request", time_out)
+    with pytest.raises(ProviderError):
+        api.terminate("i-00000000000000000")
+    assert [command.exit for command in api.transcript.since(0)] == [1] + [UNKNOWN_EXIT] * 3

@@ -845,10 +845,9 @@ def test_the_steps_show_the_price_and_require_confirmation_to_order_and_cancel(
     assert cloud.guests == {}
     made = provision.machines(steps(confirm="ORDER"))
     assert [(change.host, change.word) for change in made.changes] == [(name, "ORDER") for name in NAMES]
-    commands = [command.text for command in made.commands]
-    assert len(commands) == 3 and all(
-        text.startswith("slcli vs create --hostname=sw") and text.endswith("# REHEARSAL") for text in commands
-    )
+    changes = [command.text for command in made.commands if not command.read_only and command.exit == 0]
+    assert sorted(text.split()[2] for text in changes) == ["add"] + ["create"] * 3 + ["edit"] * 3
+    assert all(text.endswith("# REHEARSAL") for text in changes)
     assert [node.name for node in Cluster("lab", home).nodes] == NAMES
     assert provision.machines(steps()).changes == (), "a second run orders nothing and needs no confirmation"
     with raises(Code.NOT_CONFIRMED, "CANCEL", "sw1.example.com"):
@@ -928,3 +927,17 @@ def test_nothing_is_ordered_if_the_price_differs_from_the_approved_plan(
 def test_softlayer_and_priced_labs_count_as_paid_providers(params: Callable[..., Params], home: Path) -> None:
     assert costs_money(params()) and not costs_money(Params()) and costs_money(Params(lab_hourly_cost=0.1))
     assert isinstance(provider_for(Book("01", params(), cluster=Cluster("lab", home))), SoftLayerProvider)
+
+
+def test_each_write_is_recorded_with_its_outcome(provider: Callable[..., SoftLayerProvider]) -> None:
+    api = provider()._api
+    for write in (api.power_on, api.cancel, api.remove_key, lambda id: api.tag(id, ["a"])):
+        with pytest.raises(ProviderError):
+            write(404)
+    recorded = [(command.text.split()[1:4], command.exit) for command in api.transcript.since(0)]
+    assert recorded == [
+        (["vs", "power-on", "404"], 1),
+        (["vs", "cancel", "404"], 1),
+        (["sshkey", "remove", "404"], 1),
+        (["vs", "edit", "404"], 1),
+    ]
