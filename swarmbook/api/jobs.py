@@ -46,9 +46,9 @@ def build_job(
     launch = LaunchOptions.from_stored(values)
     register_notebook_secrets(notebook, values, cluster.root)
     warnings = secret_warnings(notebook, given)
-    for name in (*given, *launch.secrets):
-        if not any(uses_parameter(other, name) for other in notebooks):
-            warnings.append(f"warning: {notebook.path.name} does not use the parameter {name}")
+    names = [*given, *launch.secrets]
+    unknown = [name for name in names if not any(uses_parameter(other, name) for other in notebooks)]
+    recorded = [f"warning: {notebook.path.name} does not use the parameter {name}" for name in unknown]
     if notebook.is_plain:
         from swarmbook.runner.kernel_choice import choose_kernel
 
@@ -57,15 +57,22 @@ def build_job(
             warnings.append(kernel.warning)
         exempt_names_from_masking([cluster.name, job.number, job.notebook])
         secrets = tuple(resolve_existing(name, reference) for name, reference in launch.secrets.items())
-        overwritten = overwritten_parameters(notebook, [*given, *launch.secrets])
-        warnings += _injection_warnings(notebook, given, overwritten)
+        overwritten = overwritten_parameters(notebook, names)
+        recorded += _injection_warnings(notebook, given, overwritten)
+        for name, cell in overwritten.items():
+            warnings.append(f"warning: {notebook.path.name}: {overwritten_warning(name, cell)}")
         job = replace(job, kernel=kernel.name, secrets=secrets, overwritten=overwritten)
     # Resolve the secrets now, so that a missing secret fails early and the values are masked in all later output.
     for name, declared in notebook.parameters.items():
         reference = given.get(name, declared.default)
         if declared.secret and reference != "generate":
             cluster.secret(name, reference)
-    return replace(job, warnings=tuple(warnings))
+    return replace(
+        job,
+        warnings=(*recorded, *warnings),
+        unknown_parameters=tuple(unknown),
+        parameter_warnings=tuple(warning.removeprefix("warning: ") for warning in recorded),
+    )
 
 
 def _injection_warnings(notebook: UserNotebook, given: Mapping[str, Any], overwritten: Mapping[str, int]) -> list[str]:
@@ -74,8 +81,6 @@ def _injection_warnings(notebook: UserNotebook, given: Mapping[str, Any], overwr
         warnings.append(
             f"warning: {notebook.path.name} has no cell with the tag 'parameters'; tag the cell of defaults"
         )
-    for name, cell in overwritten.items():
-        warnings.append(f"warning: {notebook.path.name}: {overwritten_warning(name, cell)}")
     for name, declared in notebook.parameters.items():
         if warning := annotation_warning(name, declared.annotation, given.get(name)):
             warnings.append(warning)

@@ -123,7 +123,7 @@ class Record:
         checks_only: The steps of the user's notebooks were not allowed to apply changes.
         modules: The path and digest of each local module that a kernel executed.
         edited_files: The pinned files that differed from the plan when a notebook ended.
-        unused_parameters: The given values that a notebook overwrote before reading them. ``parameters`` omits these.
+        unused_parameters: The given values that the notebooks overwrote or did not know. ``parameters`` omits these.
     """
 
     folder: Path

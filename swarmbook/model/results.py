@@ -60,6 +60,8 @@ class NotebookJob:
         secrets: The parameters of a plain notebook that the executed copy must not show.
         warnings: The lines to print before anything is recorded.
         overwritten: The parameters that a plain notebook assigns again before it reads them, with the cell's number.
+        unknown_parameters: The given parameters that no notebook of the run declares or mentions.
+        parameter_warnings: The warnings about the parameters as a whole, which the record shows with the first step.
     """
 
     path: Path
@@ -74,6 +76,8 @@ class NotebookJob:
     secrets: tuple[Secret, ...] = ()
     warnings: tuple[str, ...] = ()
     overwritten: Mapping[str, int] = field(default_factory=dict)
+    unknown_parameters: tuple[str, ...] = ()
+    parameter_warnings: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, notebook: UserNotebook, parameters: Mapping[str, Any]) -> NotebookJob:

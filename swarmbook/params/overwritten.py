@@ -9,10 +9,12 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterable, Sequence
+from enum import Enum, auto
 
 from swarmbook.model.notebooks import Cell, UserNotebook
 
 _INJECTED_TAG = "injected-parameters"
+_ALWAYS_TRUE = ("True", "__name__ == '__main__'")
 
 
 def overwritten_parameters(notebook: UserNotebook, names: Iterable[str]) -> dict[str, int]:
@@ -42,22 +44,78 @@ def _injection_point(notebook: UserNotebook) -> int | None:
 
 
 def _overwriting_python_cell(cells: Sequence[Cell], name: str) -> int | None:
-    # The parameter itself, and the functions and classes that refer to it.
-    readers = {name}
+    search = _UseSearch(name)
     for cell in cells:
-        for statement in UserNotebook.statements(cell):
-            is_read = _may_read(statement, readers)
-            if isinstance(statement, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
-                if is_read:
-                    readers.add(statement.name)
-            elif is_read:
-                return None
-            elif name in _assigned_names(statement):
-                return cell.number
+        if use := search.first_use(UserNotebook.statements(cell)):
+            return cell.number if use is _Use.ASSIGNED else None
     return None
 
 
-def _may_read(statement: ast.stmt, names: set[str]) -> bool:
+class _Use(Enum):
+    #: The code may read the parameter.
+    READ = auto()
+    #: The code assigns the parameter on every path, before any read.
+    ASSIGNED = auto()
+
+
+class _UseSearch:
+    """Finds the first use of a parameter in the statements of successive cells."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        #: The parameter itself, and the functions and classes that refer to it.
+        self._readers = {name}
+
+    def first_use(self, nodes: Iterable[ast.AST]) -> _Use | None:
+        return next(filter(None, map(self._use, nodes)), None)
+
+    def _use(self, node: ast.AST) -> _Use | None:
+        match node:
+            case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
+                if _may_read(node, self._readers):
+                    self._readers.add(node.name)
+                return None
+            case ast.If(test, body) if ast.unparse(test) in _ALWAYS_TRUE:
+                return self.first_use(body)
+            case ast.If(test, body, otherwise):
+                return self._use(test) or self._use_in_branches([body, otherwise])
+            case ast.With(items, body):
+                return self.first_use([*items, *body])
+            case ast.Try(body, handlers, otherwise, final):
+                branches = [[*body, *otherwise], *(handler.body for handler in handlers)]
+                return self._use_in_branches(branches) or self.first_use(final)
+        if (code := _code_in_magic(node)) is not None:
+            return self.first_use(code)
+        if _may_read(node, self._readers):
+            return _Use.READ
+        return _Use.ASSIGNED if self._name in _assigned_names(node) else None
+
+    def _use_in_branches(self, branches: Sequence[Sequence[ast.stmt]]) -> _Use | None:
+        uses = [self.first_use(branch) for branch in branches]
+        if _Use.READ in uses:
+            return _Use.READ
+        continuing = [use for use, branch in zip(uses, branches) if not _ends_with_raise(branch)]
+        return _Use.ASSIGNED if set(continuing) == {_Use.ASSIGNED} else None
+
+
+def _ends_with_raise(statements: Sequence[ast.stmt]) -> bool:
+    return bool(statements) and isinstance(statements[-1], ast.Raise)
+
+
+def _code_in_magic(node: ast.AST) -> list[ast.stmt] | None:
+    """Return the statements that a magic such as ``%%time`` runs in the notebook's namespace; None for other code."""
+    match node:
+        case ast.Expr(
+            ast.Call(
+                ast.Attribute(_, "run_cell_magic" | "run_line_magic"),
+                [ast.Constant("time" | "capture" | "prun"), *_, ast.Constant(str(source))],
+            )
+        ):
+            return UserNotebook.statements(Cell(number=0, source=source, tags=(), tree=None))
+    return None
+
+
+def _may_read(statement: ast.AST, names: set[str]) -> bool:
     for node in ast.walk(statement):
         match node:
             case ast.Name("get_ipython") if names & set(re.findall(r"\w+", ast.unparse(statement))):
@@ -69,7 +127,9 @@ def _may_read(statement: ast.stmt, names: set[str]) -> bool:
     return False
 
 
-def _assigned_names(statement: ast.stmt) -> set[str]:
+def _assigned_names(statement: ast.AST) -> set[str]:
+    if isinstance(statement, (ast.Import, ast.ImportFrom)):
+        return {alias.asname or alias.name for alias in statement.names}
     targets: list[ast.expr] = []
     if isinstance(statement, ast.Assign):
         targets = statement.targets

@@ -186,7 +186,7 @@ class RunRecorder:
     def run_began(
         self, chapters: Sequence[NotebookJob], parameters: Mapping[str, Any], unused: Collection[str] = ()
     ) -> None:
-        """Write the first event. ``unused`` names the parameters that the notebooks overwrite."""
+        """Write the first event. ``unused`` names the parameters that the notebooks overwrite or do not know."""
         sources = [
             {
                 "number": chapter.number,

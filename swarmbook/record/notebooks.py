@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import date, datetime
 from pathlib import Path
@@ -112,7 +112,20 @@ def mark_overwritten(cells: Iterable[Any], overwritten: Mapping[str, int]) -> No
     for cell in cells:
         number = cell.metadata.get(_POSITION_KEY)
         if warnings := [overwritten_warning(name, at) for name, at in overwritten.items() if at == number]:
-            cell.metadata[_CAVEATS_KEY]["warning"] = "; ".join(warnings)
+            _add_warnings(cell, warnings)
+
+
+def mark_first_step(nb: Any, warnings: Sequence[str]) -> None:
+    """Add warnings about the whole notebook to the first step that runs. Call this after :func:`mark_caveats`."""
+    for cell, title in zip(nb.cells, step_titles(nb)):
+        if warnings and title and "skip-execution" not in cell.metadata.get("tags", []):
+            _add_warnings(cell, warnings)
+            return
+
+
+def _add_warnings(cell: Any, warnings: Sequence[str]) -> None:
+    caveats = cell.metadata[_CAVEATS_KEY]
+    caveats["warning"] = "; ".join(filter(None, [caveats.get("warning"), *warnings]))
 
 
 def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]:

@@ -388,7 +388,7 @@ def parameters_section(record: Record) -> Markup:
     count = format_count(len(values), "parameter")
     parts = [collapsible("Values passed to the notebooks", count, value_table(values), printed=True)]
     if record.unused_parameters:
-        parts += [tag("h3", "Given, but overwritten by the notebook"), value_table(record.unused_parameters)]
+        parts += [tag("h3", "Given, but not used by the notebook"), value_table(record.unused_parameters)]
     return join_markup(parts)
 
 

@@ -41,6 +41,7 @@ from swarmbook.record.notebooks import (
     PARAMETER_TAGS,
     count_steps,
     mark_caveats,
+    mark_first_step,
     mark_overwritten,
     mark_positions,
     parameter_names,
@@ -93,6 +94,7 @@ class _StepListener:
             mark_caveats(nb.cells, self.chapter.own)
             mark_positions(nb.cells, self.chapter.own)
             mark_overwritten(nb.cells, self.chapter.overwritten)
+            mark_first_step(nb, self.chapter.parameter_warnings)
         self.titles = step_titles(nb)
 
     def kernel_started(self, kernel: Kernel) -> None:
@@ -275,8 +277,8 @@ def _recorded_parameters(jobs: Sequence[NotebookJob]) -> dict[str, Any]:
 
 
 def _unused_keys(jobs: Sequence[NotebookJob]) -> set[str]:
-    """Return the storage keys of the parameters that one notebook overwrites, and that no other notebook uses."""
-    keys = set()
+    """Return the storage keys of the parameters that no notebook uses, because they are unknown or overwritten."""
+    keys = {storage_key(name) for job in jobs for name in job.unknown_parameters}
     for name in set().union(*(job.overwritten for job in jobs)):
         others = [job.own for job in jobs if job.own is not None and name not in job.overwritten]
         if not any(uses_parameter(notebook, name) for notebook in others):

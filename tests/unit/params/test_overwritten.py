@@ -2,10 +2,13 @@
 
 import nbformat
 import pytest
+from click.testing import CliRunner
 from papermill.parameterize import parameterize_notebook
 
+from swarmbook.cli import main
 from swarmbook.model.notebooks import UserNotebook
 from swarmbook.params.overwritten import overwritten_parameters
+from swarmbook.record.reader import read_record
 
 
 def write_notebook(home, sources, language="python"):
@@ -35,6 +38,13 @@ def write_notebook(home, sources, language="python"):
         ["region = region.strip()"],
         ["region += ''", "region: str"],
         ["if False: region = 'north'"],
+        ["try: from no_settings import region\nexcept ImportError: region = 'north'"],
+        ["try: from no_settings import region\nexcept ImportError: pass"],
+        ["try: region = 'north'\nexcept ValueError: raise"],
+        ["from os import sep as region"],
+        ["if seen: region = 'north'\nelse: region = 'west'"],
+        ["if 'region' not in dir(): region = 'north'"],
+        ["with memoryview(b''):\n    region = 'north'\n    seen.append(region)"],
     ],
 )
 def test_a_parameter_is_overwritten_if_its_value_is_never_seen(home, sources):
@@ -43,6 +53,37 @@ def test_a_parameter_is_overwritten_if_its_value_is_never_seen(home, sources):
     for cell in parameterize_notebook(notebook, {"region": "south"}).cells:
         exec(cell.source, namespace)
     assert bool(overwritten_parameters(UserNotebook("job.ipynb"), ["region"])) == ("south" not in namespace["seen"])
+
+
+@pytest.mark.parametrize(
+    ("source", "is_overwritten"),
+    [
+        ("%%time\nregion = 'north'", True),
+        ("%%capture output\n!ls\nregion = 'north'", True),
+        ("%time region = 'north'", True),
+        ("%%time\nprint(region)\nregion = 'north'", False),
+        ("%%timeit\nregion = 'north'", False),
+        ("%%bash\nregion=north", False),
+    ],
+)
+def test_an_assignment_inside_a_magic_is_found(home, source, is_overwritten):
+    write_notebook(home, [source, "print(region)"])
+    assert bool(overwritten_parameters(UserNotebook("job.ipynb"), ["region"])) == is_overwritten
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("first_cell", "name", "unused"), [("@region = 'north'", "rgion", {"rgion": "south"}), ("size = 1", "region", {})]
+)
+def test_the_record_warns_about_a_misspelt_name_and_a_missing_tag(home, monkeypatch, first_cell, name, unused):
+    monkeypatch.chdir(home)
+    write_notebook(home, [first_cell, "print(region)"])
+    assert CliRunner().invoke(main, ["run", "job.ipynb", "-p", name, "south"]).exit_code == 0
+    (folder,) = home.glob("runs/job/2*")
+    record = read_record(folder)
+    assert record.unused_parameters == unused and (name in record.parameters) != bool(unused)
+    assert sum(bool(step.warning) for step in record.steps) == 1
+    assert 'class="verdict warn"' in (folder / "report.html").read_text()
 
 
 def test_an_assignment_in_another_language_is_found(home):
