@@ -27,10 +27,22 @@ _TOKEN = re.compile(
     re.I | re.S,
 )
 _CREDENTIAL_WORDS = re.compile(
-    r"IDENTIFIED|PASSW|authentication_string|global_priv|CRYPT|SECRET|TOKEN|PWD|\bPASS\b|_KEY\b|_AUTH\b|://", re.I
+    r"IDENTIFIED|PASSW|authentication_string|global_priv|CRYPT|SECRET|TOKEN|PWD|\bPASS\b|_KEY\b|_AUTH\b|://"
+    r"|(?:\b|_)PW\b|PASSPHRASE|CREDENTIAL|APIKEY|`KEY`|\.KEY\b|`HASH`|[(,]\s*HASH\s*[,)]|\bHASH\s*=|_HASH\b|\b(?:SHA[12]?|MD5)\s*\(",
+    re.I,
 )
 _DEFINITION = re.compile(r"\s*(CREATE|ALTER)\b", re.I)
 _ROW_VALUES = re.compile(r"^(\s*(?:INSERT|REPLACE)\b.*?\bVALUES?\s*)\(.*", re.I | re.S)
+#: The server's errors that quote only names, such as those of an unknown table or column.
+_ERRORS_WITH_NAMES = frozenset(
+    {1007, 1008, 1044, 1046, 1048, 1049, 1050, 1051, 1052, 1054, 1060, 1061, 1072, 1091, 1109, 1136, 1142, 1143, 1146}
+    | {1193, 1227, 1264, 1265, 1304, 1305, 1364, 1396, 1406, 1451, 1452, 4025}
+)
+_SYNTAX_ERROR = 1064
+#: The errors of SIGNAL, whose whole message can be built from a row.
+_SIGNAL_ERRORS = (1642, 1643, 1644)
+_FIRST_VALUE = re.compile(r"""['"`]|(?<![\w-])-?\d""")
+_FINAL_NAME = re.compile(r"' (for (?:key '[\w.$]+'|column [`\w.$]+ at row \d+))$")
 #: The text before a password or a hash in an account statement.
 _PASSWORD_KEYWORDS = (
     r"(?:\bIDENTIFIED\s+BY(?:\s+PASSWORD)?\s*|\b(?:VIA|WITH|OR)\s+\w+\s+(?:USING|AS|BY)\s*"  # noqa: S105 - a pattern
@@ -96,8 +108,8 @@ def mentions_credentials(statement: str) -> bool:
     return bool(_CREDENTIAL_WORDS.search(statement))
 
 
-def without_credentials(statement: str) -> str:
-    """Mask every string except the names of accounts, if the statement mentions credentials.
+def without_credentials(statement: str, *, keeps_numbers: bool = False) -> str:
+    """Mask every string and number except the names of accounts, if the statement mentions credentials.
 
     Example:
         >>> without_credentials("CREATE USER 'ann'@'%' IDENTIFIED BY 'tulip'")
@@ -107,9 +119,33 @@ def without_credentials(statement: str) -> str:
     def replace(token: re.Match[str]) -> str:
         if token["comment"]:
             return " "
+        if token["number"] and not keeps_numbers:
+            return MASK
         return f"'{MASK}'" if token["string"] else token[0]
 
     return _rewritten(statement, replace) if mentions_credentials(statement) else statement
+
+
+def without_row_values(number: int, message: str, *, is_statement_recorded: bool = False) -> str:
+    """Cut a server's error message at its first value, unless the error is known to quote only names.
+
+    Args:
+        is_statement_recorded: The record has the statement as it was sent, so a syntax error may quote it.
+
+    Example:
+        >>> without_row_values(1062, "Duplicate entry 'ann@example.com' for key 'email'")
+        "Duplicate entry ... for key 'email'"
+    """
+    if number in _ERRORS_WITH_NAMES or (number == _SYNTAX_ERROR and is_statement_recorded):
+        return message
+    if number in _SIGNAL_ERRORS:
+        return f"SIGNAL {_CUT}"
+    value = _FIRST_VALUE.search(message)
+    if value is None:
+        return message
+    shown = message[: value.start()] + _CUT
+    name = _FINAL_NAME.search(message)
+    return f"{shown} {name[1]}" if name else shown
 
 
 def mask_account_passwords(text: str) -> str:

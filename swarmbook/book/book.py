@@ -27,7 +27,7 @@ from swarmbook.params import Params
 from swarmbook.params.standalone import host_names
 from swarmbook.render.widgets import confirm_box, is_interactive_kernel
 from swarmbook.ssh.channel import CommandStreams
-from swarmbook.ssh.commands import Script, main_command
+from swarmbook.ssh.commands import Script, user_command
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host
 from swarmbook.ssh.routes import RouteSettings
@@ -347,7 +347,7 @@ class Book:
         # Trust the command to be read-only if a step runs it in observe(), just as a probe is trusted.
         with self._with_flag("_command_trusted"):
             outputs = self.fleet.each(
-                lambda host: host.run(main_command(cast("Script", command)), check=check, flow=flow, root=root), names
+                lambda host: host.run(user_command(cast("Script", command)), check=check, flow=flow, root=root), names
             )
         rows = [
             (name, out.exit, mask(out.stdout.rstrip("\n")), mask(out.stderr.rstrip("\n")))
@@ -362,7 +362,7 @@ class Book:
 
         Args:
             query: The statement, with ``%s`` or ``%(name)s`` for each argument.
-            args: The values to bind. A ``Secret`` is masked in the record.
+            args: The values to bind. The record has only their placeholders.
             member: ``writer``, a node's or member's name, or ``all``. With ``all``, the statement cannot write.
 
         Returns:

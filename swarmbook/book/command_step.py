@@ -20,7 +20,7 @@ from swarmbook.book.shell_text import (
 )
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
-from swarmbook.ssh.commands import Script, lines, main_command, sh
+from swarmbook.ssh.commands import Script, lines, sh, user_command
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
@@ -30,14 +30,14 @@ printf '%s\\n' "$check" | sh -n || exit
 output=$(set -e; eval "$check" 2>&1)
 status=$?
 [ $status -le 128 ] || [ $status -gt 192 ] || exit $status
-case $output in *"$0: "*[Bb]"ad substitution"* | *"$0: "*" [[: not found"*) echo "$output" >&2; exit 2 ;; esac
+case $output in *"$0: "*[Bb]"ad substitution"* | *"$0: "*" [[: not found"*) printf '%s\\n' "$output" | sed -n "s/.*$0: //p" >&2; exit 2 ;; esac
 echo $status | as status
 [ -z "$output" ] || printf '%s' "$output" | tail -n 1 | head -c 65536 | as output"""
 #: Ends the probe if the host's shell lacks a feature.
 _TRIAL_SCRIPT = """(eval @{trial}) > /dev/null 2>&1 || { echo @{name} | as unsupported; exit; }"""
 #: A background program inherits the fix's output, and SSH would wait until the program closes it. So the output is read
 #: only up to the fix's exit code. cat discards the rest, because the program would die if the pipe were closed.
-_BACKGROUND_SCRIPT = """output=$({ (eval @{fix}); echo "$0=$?"; } 2>&1 |
+_BACKGROUND_SCRIPT = """output=$({ (eval @{fix}) > /dev/null; echo "$0=$?"; } 2>&1 |
   { sed "/$0=/q"; exec 3<&0; cat <&3 > /dev/null 2>&1 & })
 printf %s "${output%"$0="*}" >&2
 exit "${output##*"$0="}\""""
@@ -182,7 +182,7 @@ class _CommandStep(HostStep[_Outcome]):
 
         def run_fix(host: Host) -> None:
             with cause_first(f"the fix of {self._title} failed", host):
-                host.run(main_command(script, self._fix), root=self._root)
+                host.run(user_command(script, self._fix), root=self._root)
 
         book.fleet.each(run_fix, [change.host for change in changes])
 

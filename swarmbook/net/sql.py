@@ -11,7 +11,13 @@ from typing import Any
 
 import pymysql
 
-from swarmbook.base.sql_text import mentions_credentials, without_credentials, without_literals, without_names
+from swarmbook.base.sql_text import (
+    mentions_credentials,
+    without_credentials,
+    without_literals,
+    without_names,
+    without_row_values,
+)
 from swarmbook.model.command import UNKNOWN_EXIT, Excerpt, Via
 from swarmbook.model.transcript import Request, Transcript
 
@@ -34,7 +40,7 @@ class Content(Enum):
 
     #: swarmbook's own statements and test data. The record keeps the statements and their results.
     OWN = auto()
-    #: Statements that a user has written into a notebook. The record keeps the statements and their errors.
+    #: Statements that a user has written into a notebook. The record keeps their text, and their errors without values.
     WRITTEN = auto()
     #: Statements on a user's data. The record keeps neither their literals nor the messages of their errors.
     USER_DATA = auto()
@@ -48,6 +54,7 @@ class Recording:
         host: The node on which the server runs, or ``here`` for a server outside the cluster.
         server: Names the server if it is not the node's member.
         is_temporary: The server only tries statements, so a step's transcript leaves them out.
+        template: The statement with its placeholders, which is recorded in place of the statement with bound values.
     """
 
     transcript: Transcript
@@ -55,11 +62,15 @@ class Recording:
     content: Content
     server: str = ""
     is_temporary: bool = False
+    template: str = ""
 
     def request(self, statement: str) -> Request:
         """Describe a statement for the transcript."""
         is_data = self.content is Content.USER_DATA
-        text = without_literals(statement) if is_data else without_credentials(statement)
+        if is_data:
+            text = without_literals(statement)
+        else:
+            text = without_credentials(self.template or statement, keeps_numbers=self.content is Content.OWN)
         is_session_statement = bool(_SESSION_STATEMENT.match(text))
         read_only = is_session_statement or bool(_QUERY.match(text))
         shown = _SETTINGS_PREFIX.sub("", text)
@@ -80,6 +91,14 @@ class Recording:
             request.excerpts = [Excerpt(shown)]
         return request
 
+    def remove_row_values(self, error: pymysql.Error, statement: str) -> None:
+        """Shorten the message of a written statement's error in place, because the record also holds raised errors."""
+        number = _error_number(error)
+        if self.content is not Content.WRITTEN or not number or number in _CLIENT_ERRORS:
+            return
+        is_recorded = not self.template and not mentions_credentials(statement)
+        error.args = (number, without_row_values(number, str(error.args[-1]), is_statement_recorded=is_recorded))
+
 
 class Connection(pymysql.connections.Connection):
     """A PyMySQL connection that records every statement. Without ``recording``, the caller records a summary."""
@@ -99,6 +118,7 @@ class Connection(pymysql.connections.Connection):
         except pymysql.Error as error:
             # A procedure can fail after its first result, which has already been recorded.
             if self.recording is not None:
+                self.recording.remove_row_values(error, statement="")
                 request = Request(self.recording.host, "-- the rest of the last statement", Via.SQL, exit=UNKNOWN_EXIT)
                 _note_failure(request, error, keeps_text=False)
                 self.recording.transcript.add(request, 0.0)
@@ -144,6 +164,7 @@ class Connection(pymysql.connections.Connection):
             try:
                 yield
             except pymysql.Error as error:
+                self.recording.remove_row_values(error, statement)
                 _note_failure(request, error, keeps_text=keeps_text)
                 if request.text == "COMMIT":
                     request.excerpts = [Excerpt(request.text)]
@@ -156,8 +177,12 @@ class Connection(pymysql.connections.Connection):
         return "\n".join("  ".join(map(str, row)) for row in rows[: _MAX_SHOWN_ROWS + 1])
 
 
+def _error_number(error: pymysql.Error) -> int:
+    return error.args[0] if error.args and isinstance(error.args[0], int) else 0
+
+
 def _note_failure(request: Request, error: pymysql.Error, *, keeps_text: bool) -> None:
-    number = error.args[0] if error.args and isinstance(error.args[0], int) else 0
+    number = _error_number(error)
     # The client's own errors reveal nothing about what the server did.
     if number and number not in _CLIENT_ERRORS:
         request.exit = 1

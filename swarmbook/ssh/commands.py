@@ -16,7 +16,7 @@ import re
 import shlex
 from collections.abc import Iterable
 
-__all__ = ["Script", "lines", "main_command", "sh"]
+__all__ = ["Script", "lines", "main_command", "sh", "user_command"]
 
 _PLACEHOLDER = re.compile(r"@(!?)\{(\w+)\}")
 #: One call of a stock program that configures a node. Other commands, such as those that move files, are routine.
@@ -35,6 +35,8 @@ class Script(str):
     main_commands: tuple[str, ...] = ()
     #: Whether the record may keep the script's output.
     has_safe_output = False
+    #: Whether a user wrote the script. Its standard output may then be data, which not even an error shows.
+    is_user_command = False
 
 
 def _composed(text: str, parts: Iterable[object]) -> Script:
@@ -51,6 +53,13 @@ def main_command(script: Script, part: str = "", *, has_safe_output: bool = Fals
     marked = Script(script)
     marked.main_commands = (part or str(script),)
     marked.has_safe_output = has_safe_output
+    return marked
+
+
+def user_command(script: Script, part: str = "") -> Script:
+    """Mark a user's command as a :func:`main_command` whose standard output is never recorded."""
+    marked = main_command(script, part)
+    marked.is_user_command = True
     return marked
 
 

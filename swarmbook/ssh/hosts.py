@@ -396,7 +396,8 @@ class Host:
             login_error = cannot_run_commands_error if stage is LoginStage.NOTHING_RAN else sudo_error
             raise login_error(self.name, self.node.user, self.node.ssh, output)
         request.exit = output.exit
-        request.error = "" if request.quiet else output.stderr or output.stdout
+        safe_stdout = "" if getattr(command, "is_user_command", False) else output.stdout
+        request.error = "" if request.quiet else output.stderr or safe_stdout
         request.excerpts = excerpts(output)
         self.transcript.add(request, time.monotonic() - started)
         if output.exit in (
@@ -419,7 +420,7 @@ class Host:
                 else f"a command on {self.name} timed out after {timeout_s:g} s",
                 where=f"{self.name}: {mask(command)[:500]}",
                 wanted="exit 0",
-                seen=f"exit {output.exit}\n{mask(output.stderr.strip() or output.stdout.strip())[-1500:]}",
+                seen=f"exit {output.exit}\n{mask(output.stderr.strip() or safe_stdout.strip())[-1500:]}",
                 next=f"log in to investigate: {self._login_command}"
                 + (f"; {timeout_advice}" if output.exit == 124 else ""),
                 code=Code.COMMAND_TIMED_OUT if output.exit == 124 else None,

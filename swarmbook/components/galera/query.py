@@ -78,7 +78,8 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
                 seen=mask(str(error)),
                 next="write %s or %(name)s for each argument, and %% for a percent sign",
             ) from None
-        cursor.connection.recording = Recording(book.transcript, host.name, Content.WRITTEN)
+        template = "" if args is None else statement
+        cursor.connection.recording = Recording(book.transcript, host.name, Content.WRITTEN, template=template)
         try:
             cursor.execute(text)
             result = _read_result(cursor)

@@ -27,6 +27,13 @@ class SqlFailed(WorldError):
     server_message = ""
 
 
+_ROW_VALUE = re.compile(
+    r"(entry|value:?|string:|record|out of range in|partition for value(?= -?\d)) (?:'.*?'|-?\d+)"
+    r"(?= for (?:key|column|function) | would lead to |$)",
+    re.S,
+)
+
+
 def redact_row_values(message: str) -> str:
     """Remove row values from a server's error message, because errors are stored in run records.
 
@@ -34,7 +41,7 @@ def redact_row_values(message: str) -> str:
         >>> redact_row_values("Duplicate entry 'ann@example.com' for key 'email'")
         "Duplicate entry '...' for key 'email'"
     """
-    return line(mask(re.sub(r"(entry|value:?) '.*?'(?= for (key|column) |$)", r"\1 '...'", message, flags=re.S)))
+    return line(mask(_ROW_VALUE.sub(r"\1 '...'", message)))
 
 
 @dataclass(frozen=True)

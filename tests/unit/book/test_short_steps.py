@@ -330,3 +330,17 @@ book = open_book("app.ipynb", globals())"""
     run = swarmbook.run(plan=plan)
     assert run.ok and "zebra" in (home / "sql").read_text()
     assert not any(b"zebra" in path.read_bytes() for path in run.folder.rglob("*.*"))
+
+
+def test_the_standard_output_of_a_failed_command_is_not_recorded(book, home):
+    (home / "rows").write_text("zebra\n")
+    command = f"cat {home}/rows; false"
+    assert book.run(command, check=False).stdout[0] == "zebra"
+    for step in (
+        lambda: book.run(command),
+        lambda: ensure(book, "x", check="false", fix=command),
+        lambda: ensure(book, "x", check="false", fix=f"true &\n{command}"),
+    ):
+        with pytest.raises(SwarmbookError) as caught:
+            step()
+        assert "zebra" not in f"{caught.value} {book.transcript.since(0)}"
