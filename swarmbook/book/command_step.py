@@ -15,6 +15,7 @@ from swarmbook.book.result import StepResult
 from swarmbook.book.shell_text import (
     bash_features,
     code_of,
+    has_fixed_operands,
     refuse_unclosed_here_document,
     starts_background_program,
 )
@@ -25,12 +26,18 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
 #: A check that is malformed or killed has no result. The probe then fails, so that the fix does not run.
+#: An error of `[` does not count if an operand comes from a program or a file, because the fix may supply that operand.
 _CHECK_SCRIPT = """check=@{check}
 printf '%s\\n' "$check" | sh -n || exit
 output=$(set -e; eval "$check" 2>&1)
 status=$?
 [ $status -le 128 ] || [ $status -gt 192 ] || exit $status
-case $output in *"$0: "*[Bb]"ad substitution"* | *"$0: "*" [[: not found"*) printf '%s\\n' "$output" | sed -n "s/.*$0: //p" >&2; exit 2 ;; esac
+cannot_run() { printf '%s\\n' "$output" | sed -n "s/.*$0: //p" >&2; exit 2; }
+case $output in
+  *"$0: "*[Bb]"ad substitution"* | *"$0: "*" [: missing "*) cannot_run ;;
+  *"$0: "*": [["*"not found"* | *"$0: "*": [-"*"not found"*) cannot_run ;;
+  *"$0: "*" [: "* | *"$0: "*" test: "*) [ $status != 2 ] || [ @{fixed_operands} = False ] || cannot_run ;;
+esac
 echo $status | as status
 [ -z "$output" ] || printf '%s' "$output" | tail -n 1 | head -c 65536 | as output"""
 #: Ends the probe if the host's shell lacks a feature.
@@ -122,7 +129,7 @@ def _check_probe(check: str, fix: str) -> Probe[_Outcome]:
         output = mask_account_passwords(mask("".join(facts.get("output", ()))))
         return _Outcome(number(facts["status"][0]), line(output))
 
-    script = [*_trials(check), sh(_CHECK_SCRIPT, check=check)]
+    script = [*_trials(check), sh(_CHECK_SCRIPT, check=check, fixed_operands=has_fixed_operands(check))]
     if fix_trials := _trials(fix):
         script += [sh("[ $status != 0 ] || exit 0"), *fix_trials]
     return Probe(lines(*script), read)
@@ -167,10 +174,13 @@ class _CommandStep(HostStep[_Outcome]):
     def _refuse_unsupported_feature(self, host: str, outcome: _Outcome) -> None:
         for feature in self._features:
             if feature.name == outcome.unsupported:
+                advice = f"use {feature.instead} instead"
+                if feature.works_in_bash:
+                    advice += ", or run the command with bash -c"
                 raise argument_error(
                     f"the step {self._title} uses {feature.name}, which sh on {host} does not support; "
                     "the fix was not run",
-                    f"use {feature.instead} instead, or run the command with bash -c",
+                    advice,
                 )
 
     def apply(self, book: Book, wanted: object, seen: dict[str, _Outcome], changes: list[Change]) -> None:

@@ -12,8 +12,13 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.ssh.commands import Script, sh
 
+_PLAIN_DOUBLE_QUOTES = r'"(?:\\.|[^"\\])*"'
+_SUBSTITUTION = rf"""\$\((?:\\.|'[^']*'|{_PLAIN_DOUBLE_QUOTES}|\([^()]*\)|[^()'"\\])*\)"""
+#: A command substitution inside double quotes can have quotes of its own.
+_DOUBLE_QUOTES = rf'"(?:\\.|{_SUBSTITUTION}|(?!\$\()[^"\\])*"|{_PLAIN_DOUBLE_QUOTES}'
+_QUOTED_VARIABLE = re.compile(r'"\$(?:\w+|\{\w+\})"')
 _TOKEN = re.compile(
-    r"""(?P<quoted>\\.|'[^']*'|"(?:\\.|[^"\\])*"|\$\(\(.*?\)\))
+    rf"""(?P<quoted>\\.|'[^']*'|{_DOUBLE_QUOTES}|\$\(\(.*?\)\))
       | (?P<comment>(?<![^\s;&|(])\#[^\n]*)
       | (?<!<)<<(?P<strips_tabs>-?)[ \t]*['"\\]?(?P<delimiter>\w[\w.-]*)['"]?
       | (?P<newline>\n)""",
@@ -22,27 +27,51 @@ _TOKEN = re.compile(
 #: Matches the text before the name of a command.
 _COMMAND_START = r"(?:^|[;&|(`\n])\s*(?:(?:if|then|elif|else|while|until|do|!|\{)\s+)*"
 
-_ARGUMENTS = r"(?:[^;&|\n(]|\([^()]*\))*"
+_ARGUMENTS = r"(?:[^;&|\n(`]|\([^()]*\)|`[^`]*`)*"
+#: Matches a call of ``[`` or ``test``, up to any of its arguments.
+_TEST_START = rf"{_COMMAND_START}(?:\[|test)(?=\s){_ARGUMENTS}"
+
+_BRACE_ITEM = r"""[\w.*/+@~$'"-]*"""
+_BRACES = rf"(?<![$@])\{{(?:{_BRACE_ITEM}(?:,{_BRACE_ITEM})+|\w+\.\.\w+(?:\.\.\d+)?)\}}"
+#: These programs give braces no meaning, unlike ``curl``, ``grep``, ``jq`` or ``nft``.
+_PLAIN_PROGRAMS = (
+    r"(?:mkdir|rmdir|touch|cp|mv|rm|ls|ln|cat|tee|stat|install|chmod|chown|chgrp|echo|test|\[|for"
+    r"|apt|apt-get|dpkg|dnf|yum|rpm|systemctl)"
+)
+#: A path with braces, unless they are a repetition such as ``{1,3}``.
+_PATH_WITH_BRACES = rf"(?=[^\s;&|]*/)[\w./~$'\"-]*(?!\{{\d*,\d*\}}){_BRACES}"
+_BRACE_EXPANSION = (
+    rf"{_COMMAND_START}(?:sudo\s+)?(?:{_PLAIN_PROGRAMS}\s{_ARGUMENTS}{_BRACES}"
+    rf"|(?:grep|sed|head|tail|wc|find|diff|cmp|tar|rsync)(?=\s){_ARGUMENTS}\s{_PATH_WITH_BRACES})"
+)
 
 
 @dataclass(frozen=True)
 class BashFeature:
-    """A feature of Bash that ``sh`` parses without an error, and then treats as a failed command.
+    """A feature of Bash that ``sh`` parses without an error, and then treats as a failed command or as plain text.
 
     Args:
         pattern: Matches the feature in the result of :func:`code_of`.
         trial: Exits with 0 in a shell that supports the feature.
         instead: The portable form.
+        works_in_bash: False for a mistake that resembles Bash, but that no shell accepts.
     """
 
     name: str
     pattern: str
     trial: Script
     instead: str
+    works_in_bash: bool = True
 
 
 def _builtin(name: str, instead: str) -> BashFeature:
     return BashFeature(name, rf"{_COMMAND_START}{re.escape(name)}\s", sh("command -v @{name}", name=name), instead)
+
+
+def _mistaken_operator(operator: str, instead: str) -> BashFeature:
+    trial = sh("[ 1 @{operator} 1 ] || [ $? = 1 ]", operator=operator)
+    pattern = rf"{_TEST_START}(?<!=)\s{operator}\s(?!\])"
+    return BashFeature(f"{operator} in a test", pattern, trial, instead, works_in_bash=False)
 
 
 _BASH_FEATURES = (
@@ -56,8 +85,34 @@ _BASH_FEATURES = (
     _builtin("readarray", "a loop with read"),
     _builtin("shopt", "find"),
     BashFeature("((", rf"{_COMMAND_START}\(\([^()\n]*\)\)", sh("((1))"), '[ "$a" -gt "$b" ]'),
-    BashFeature("==", rf"{_COMMAND_START}(?:\[|test)\s{_ARGUMENTS}\s==\s", sh("[ a == a ]"), "a single ="),
+    BashFeature("==", rf"{_TEST_START}\s==\s", sh("[ a == a ]"), "a single ="),
     BashFeature("pipefail", rf"{_COMMAND_START}set\s[^;&|\n]*pipefail", sh("set -o pipefail"), "separate commands"),
+    BashFeature("brace expansion", _BRACE_EXPANSION, sh('[ "$(echo {a,b})" = "a b" ]'), "a list of the words"),
+    BashFeature("echo -e", rf"{_COMMAND_START}echo\s+(?:-n\s+)?-n?en?\s", sh('[ -z "$(echo -e)" ]'), "printf"),
+    BashFeature("$'...'", r"(?<!\$)\$''", sh("[ $'a' = a ]"), "plain quotes or printf"),
+    BashFeature(
+        "test -v",
+        rf"{_TEST_START}(?:\[|\btest|!|-a|-o)\s+-v\s|{_COMMAND_START}(?:\[|test)\s+-v\s",
+        sh("[ -v PATH ]"),
+        '[ -n "${NAME+x}" ]',
+    ),
+    BashFeature(
+        "$UID or $EUID",
+        r"(?s)\A(?!.*(?:UID=|\bread\s|(?<![^\s;&|])\.\s)).*\$\{?E?UID\}?\"?\s+-(?:eq|ne|lt|le|gt|ge)\s",
+        sh('[ -n "$EUID$UID" ]'),
+        "$(id -u)",
+    ),
+    _mistaken_operator("=~", "grep -Eq or case"),
+    _mistaken_operator("-gte", "-ge"),
+    _mistaken_operator("-lte", "-le"),
+    _mistaken_operator("-neq", "-ne"),
+    BashFeature(
+        "] without a space before it",
+        rf"{_COMMAND_START}\[\s(?:(?!\s\])[^;&|\n(`]|\([^()]*\)|`[^`]*`)*\S\](?=[ \t]*(?:$|[;&|)\n]|\d?>))",
+        sh("[ -n a]"),
+        "[ ... ]",
+        works_in_bash=False,
+    ),
 )
 
 
@@ -70,6 +125,12 @@ def bash_features(script: str) -> list[BashFeature]:
 def starts_background_program(script: str) -> bool:
     """Tell whether a script has the operator ``&``."""
     return bool(re.search(r"(?<![&<>])&(?!&)", code_of(script)))
+
+
+def has_fixed_operands(script: str) -> bool:
+    """Tell whether a script reads no values from programs or files, which a fix could supply."""
+    has_substitution = "$(" in script or "`" in script
+    return not has_substitution and not re.search(rf"[*?]|\bread\s|{_COMMAND_START}\.\s", code_of(script))
 
 
 def code_of(script: str) -> str:
@@ -87,6 +148,13 @@ def refuse_unclosed_here_document(script: str) -> None:
         )
 
 
+def _placeholder(quoted: str) -> str:
+    """Return the code that stands for quoted text. It keeps the kind of quote, and a variable that is quoted alone."""
+    if quoted.startswith("'"):
+        return "''"
+    return quoted if _QUOTED_VARIABLE.fullmatch(quoted) else '""'
+
+
 def _scan(script: str) -> tuple[str, str]:
     """Return a script's code, and the delimiter of a here-document that is closed only by a line with extra spaces."""
     code = ""
@@ -97,7 +165,7 @@ def _scan(script: str) -> tuple[str, str]:
         code += script[position : token.start()]
         position = token.end()
         if token["quoted"]:
-            code += "''"
+            code += _placeholder(token["quoted"])
         elif token["delimiter"]:
             here_documents.append(token)
         elif token["newline"]:

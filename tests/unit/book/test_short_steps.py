@@ -86,6 +86,12 @@ def test_a_redirection_that_only_bash_knows_is_refused(book):
         '[ "$(cat FILE)" == line ]',
         "lines=$(wc -l < FILE); (( lines ))",
         "source /dev/null && test -e FILE",
+        "ls FILE{,}",
+        "grep -q $'^line' FILE",
+        "echo -e 'line' | cmp -s FILE",
+        "[ $EUID -ge 0 ] && test -s FILE",
+        '[ "$UID" -ge 0 ] && [ "$(cat FILE)" = line ]',
+        "[ -s FILE -a -v PATH ]",
     ],
 )
 def test_a_check_in_bash_syntax_works_or_stops_before_the_fix(book, home, check):
@@ -104,10 +110,58 @@ def test_a_check_in_bash_syntax_works_or_stops_before_the_fix(book, home, check)
         "grep -q [[:alpha:]] file # then [[ a ]] &",
         "bash -c '[[ a == a ]] &' 2>&1 && echo $(((1 << 2) & 1))",
         "cat > file <<'EOF'\nit's\n[[ -s file ]] &\nEOF\necho source let",
+        "mkdir 'a/{b,c}' \"a/{b,c}\" a/\\{b,c\\} ${name%%,*} ${name:-a,b}; { echo a,b; }",
+        "awk '{print $1,$2}' f | jq {a,b} | grep -E a{1,3} | sed -E s/a{1,3}/b/",
+        "find . -exec cp {} a/{} \\; -exec ls {} +",
+        "curl -O localhost/{a,b}; nft add rule inet t c tcp dport {22,80} accept",
+        r"docker inspect -f {{.Id}},{{.Name}} a; echo {\"a\":1,\"b\":2}",
+        "grep -q 'a$' f && grep a$\\|b f && echo '-e' a && /bin/echo -e a && echo $$'a'",
+        """[ "$(grep "[a]|b =~ c" f)" ] && [ -e a[bc] ] && [ "$1" = -v ] && [ `grep -v a f` ]""",
+        'UID=$(id -u); [ "$UID" -eq 0 ]',
     ],
 )
 def test_quoted_text_and_arguments_are_not_mistaken_for_syntax(script):
     assert not bash_features(script) and not starts_background_program(script)
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        "[ -s FILE]",
+        "test -e FILE && [ -s FILE] 2>/dev/null",
+        "[-s FILE ]",
+        '[ "$(cat FILE)" =~ line ]',
+        '[ "$(cat FILE | wc -l)" -gte 1 ]',
+        "test -s FILE FILE",
+        "[ $UNSET -ge 0 ] && test -s FILE",
+    ],
+)
+def test_a_test_that_cannot_be_evaluated_stops_before_the_fix(book, home, check):
+    file = home / "file"
+    code = error_code(ensure, book, "line", check=check.replace("FILE", str(file)), fix=f"echo line >> {file}")
+    assert code in ("notebook-invalid", "command-failed") and not file.exists()
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        '[ "$(cat FILE)" -ge 1 ]',
+        "[ $(cat FILE) = 1 ]",
+        "[ $UNSET = 1 ] || test -s FILE",
+        "test `sh -c 'cat FILE'` -eq 1",
+    ],
+)
+def test_an_operand_that_the_fix_supplies_may_be_missing(book, home, check):
+    file = home / "file"
+    assert ensure(book, "number", check=check.replace("FILE", str(file)), fix=f"echo 1 > {file}").changes
+
+
+@pytest.mark.parametrize(
+    "fix",
+    ["mkdir -p app/{logs,data}", "for n in {1..3}; do touch $n; done", "echo -ne 'a\\n' > f", "printf $'a\\n' > f"],
+)
+def test_a_fix_that_sh_would_misread_is_found(fix):
+    assert bash_features(fix)
 
 
 def test_a_fix_that_is_not_needed_may_have_bash_syntax(book):
