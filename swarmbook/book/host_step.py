@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
@@ -15,6 +16,8 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe
 
 State = TypeVar("State")
+#: A line of the usage text or the advice that many programs print after an error.
+_ADVICE = re.compile(r"\s|usage:|hint:|(\S+: )?(try|see|run|use|type) .*(--help|-h|\bhelp)\b", re.I)
 
 
 class HostStep(Step[dict[str, State], object]):
@@ -58,7 +61,7 @@ def cause_first(failure: str, host: Host) -> Iterator[None]:
     except CommandFailed as error:
         cause = error.what
         if error.code is Code.COMMAND_FAILED and error.seen:
-            cause = truncate(error.seen.splitlines()[-1], 300)
+            cause = truncate(_cause_in(error.seen), 300)
         raise CommandFailed(
             f"{failure}: {cause}",
             where=host.name,
@@ -67,6 +70,15 @@ def cause_first(failure: str, host: Host) -> Iterator[None]:
             next=error.next,
             code=error.code,
         ) from None
+
+
+def _cause_in(seen: str) -> str:
+    """Return the last line of a failed command's error output that is not advice. ``seen`` starts with the exit code."""
+    exit_code, *output = filter(str.strip, seen.splitlines())
+    messages = [line for line in output if not _ADVICE.match(line)]
+    if messages:
+        return messages[-1]
+    return output[0].strip() if output else exit_code
 
 
 def argument_error(what: str, next: str) -> UsageError:

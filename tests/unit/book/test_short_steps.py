@@ -199,6 +199,8 @@ def test_an_error_starts_with_its_cause_and_omits_the_script(book, home):
         (lambda: ensure_file(book, home / "file", "x", owner="no-such-user"), "no-such-user"),
         (lambda: ensure_file(book, home / "key" / "file", "x"), "Not a directory"),
         (lambda: ensure(book, "x", check="false", fix="no-such-program"), "no-such-program"),
+        (lambda: ensure(book, "x", check="false", fix="echo progress >&2; cp only-source"), "only-source"),
+        (lambda: ensure(book, "x", check="false", fix="grep --no-such-option"), "no-such-option"),
         (lambda: ensure(book, "x", check="true )", fix="true"), ")"),
     ]:
         with pytest.raises(SwarmbookError) as caught:
