@@ -104,6 +104,8 @@ class Transcript:
     def __init__(self) -> None:
         self._commands: list[Command] = []
         self._polls: dict[tuple[str, str, int], _Poll] = {}
+        #: The last exit code of each of these polls, by host and text.
+        self._last_exits: dict[tuple[str, str], int] = {}
         self._open_steps = 0
         self._lock = threading.RLock()
         self._ledger = Ledger.of_this_process()
@@ -148,16 +150,27 @@ class Transcript:
         began = time.time() - seconds
         with self._lock:
             if request.read_only and self._open_steps:
-                key = (request.host, request.group or request.text, request.exit)
-                self._polls.setdefault(key, _Poll(request, began)).add(request, seconds)
+                self._add_poll(request, began, seconds)
             elif not (request.read_only and request.quiet):
                 self._write_polls()
                 self._write([_finished(request, began, seconds)])
+
+    def _add_poll(self, request: Request, began: float, seconds: float) -> None:
+        query = (request.host, request.group or request.text)
+        key = (*query, request.exit)
+        poll = self._polls.setdefault(key, _Poll(request, began))
+        if self._last_exits.get(query, request.exit) != request.exit:
+            # Move the entry after the query's other outcomes. Readers sort the entries by their start.
+            poll.began = began
+            self._polls[key] = self._polls.pop(key)
+        self._last_exits[query] = request.exit
+        poll.add(request, seconds)
 
     def _write_polls(self) -> None:
         with self._lock:
             polls = list(self._polls.values())
             self._polls.clear()
+            self._last_exits.clear()
             self._write([poll.command() for poll in polls])
 
     def _write(self, commands: list[Command]) -> None:

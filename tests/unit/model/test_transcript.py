@@ -42,6 +42,17 @@ def test_a_steps_polls_are_one_entry_before_the_next_change() -> None:
     assert entries == [("a", 3, 1.5), ("b", 1, 0.5), ("change", 1, 0.1), ("a", 1, 0.5)]
 
 
+def test_a_query_that_recovers_ends_with_its_success() -> None:
+    transcript = Transcript()
+    with transcript.step():
+        for code in (0, 1, 0, 0):
+            transcript.add(poll(exit=code, error="refused", excerpts=[Excerpt("docker info", "active")]), 0)
+    commands = transcript.since(0)
+    assert [(command.exit, command.count) for command in commands] == [(1, 1), (0, 3)]
+    assert commands[0].began <= commands[1].began
+    assert [line.outputs for line in transcript_lines(commands)] == [{"sw1": "active"}]
+
+
 def test_a_poll_outside_a_step_is_not_recorded() -> None:
     transcript = Transcript()
     transcript.add(poll(), 0.1)
