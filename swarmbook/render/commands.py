@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import format_count, format_hosts
 from swarmbook.model.command import UNKNOWN_EXIT, Command, Via
+from swarmbook.render.order import follows_a_change
 from swarmbook.render.transcript import transcript_html
 
 _MAX_TEXT_LENGTH = 4000
@@ -51,16 +52,31 @@ def _block(ran: Sequence[Command]) -> str:
     return "\n".join([*lines, *(f"#   {line}" for line in first.tail.splitlines())])
 
 
+def _group_to_join(groups: Sequence[list[Command]], command: Command) -> list[Command] | None:
+    """Find the last group with an equal text and outcome, unless the command must be listed after a later group."""
+    for group in reversed(groups):
+        first = group[0]
+        if (first.text, first.exit, first.tail) == (command.text, command.exit, command.tail):
+            return group
+        has_other_outcome = first.text == command.text and any(other.host == command.host for other in group)
+        if has_other_outcome or (not command.read_only and follows_a_change(command, group)):
+            return None
+    return None
+
+
 def command_blocks(commands: Iterable[Command], most: int) -> Iterator[str]:
     """Describe each command and its outcome, in up to ``most`` characters. A failed command is never left out.
 
-    The same command on several hosts appears once.
+    The same command on several hosts appears once, unless that would change the order.
     """
-    groups: dict[tuple[str, int, str], list[Command]] = {}
+    groups: list[list[Command]] = []
     for command in commands:
-        groups.setdefault((command.text, command.exit, command.tail), []).append(command)
+        if group := _group_to_join(groups, command):
+            group.append(command)
+        else:
+            groups.append([command])
     omitted = 0
-    for ran in groups.values():
+    for ran in groups:
         block = _block(ran)
         most -= len(block)
         if most < 0 and ran[0].exit == 0:

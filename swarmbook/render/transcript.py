@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from swarmbook.base.markup import Markup, join_markup, tag
-from swarmbook.base.text import format_hosts, truncate
+from swarmbook.base.text import format_count, format_hosts, truncate
 from swarmbook.model.command import UNKNOWN_EXIT, Command, Excerpt, Via
+from swarmbook.render.order import follows_a_change
 
 _MAX_LINES = 12
 _MAX_TEXT_LENGTH = 260
@@ -29,6 +31,9 @@ class Line:
     outputs: dict[str, str] = field(default_factory=dict)
     count: int = 0
     similar: int = 0
+    #: The number of earlier runs on the same hosts that a long transcript leaves out.
+    earlier: int = 0
+    commands: list[Command] = field(default_factory=list, repr=False)
 
     @property
     def notes(self) -> list[str]:
@@ -39,6 +44,8 @@ class Line:
             notes.append("result of an earlier step")
         if self.count > len(self.outputs):
             notes.append(f"{self.count:,} times")
+        if self.earlier:
+            notes.append(f"{format_count(self.earlier, 'earlier run')} not shown")
         if self.similar:
             notes.append(f"and {self.similar:,} similar")
         return notes
@@ -71,25 +78,59 @@ def _outcome(command: Command, excerpt: Excerpt) -> str:
 
 def _lines_by_text(commands: Iterable[Command]) -> list[Line]:
     """Merge equal excerpts. A repeated query stands where it ran last, because the checks use that result."""
-    lines: dict[tuple[str, Via], Line] = {}
+    lines: list[Line] = []
     for command in commands:
         for excerpt in command.excerpts:
-            key = (excerpt.text, command.via)
-            line = lines.setdefault(key, Line(excerpt.text, command.via, command.read_only))
+            position = _position_to_merge(lines, command, excerpt.text)
+            if position is None:
+                line = Line(excerpt.text, command.via, command.read_only)
+                lines.append(line)
+            else:
+                line = lines[position]
+                if command.read_only:
+                    lines.append(lines.pop(position))
             line.outputs[command.host] = _outcome(command, excerpt)
             line.count += command.count
-            if command.read_only:
-                lines[key] = lines.pop(key)
-    return list(lines.values())
+            line.commands.append(command)
+    return lines
+
+
+def _position_to_merge(lines: Sequence[Line], command: Command, text: str) -> int | None:
+    """Find the last equal line. A change cannot move ahead of another change that it followed."""
+    for position in reversed(range(len(lines))):
+        line = lines[position]
+        if (line.text, line.via, line.read_only) == (text, command.via, command.read_only):
+            return position
+        if not command.read_only and follows_a_change(command, line.commands):
+            return None
+    return None
+
+
+def _without_earlier_repeats(lines: Sequence[Line]) -> list[Line]:
+    """Keep only the last line of each change that the same hosts repeat."""
+    last: dict[tuple[str, frozenset[str]], Line] = {}
+    for line in lines:
+        key = (line.text, frozenset(line.outputs))
+        if previous := last.pop(key, None):
+            line.earlier = previous.earlier + previous.count // len(previous.outputs)
+        last[key] = line
+    return list(last.values())
+
+
+def _first_words(text: str) -> tuple[str, ...]:
+    # Consul's ACL commands have their verb one word later, and a deletion must not stand for a creation.
+    count = _SIMILAR_WORDS + 1 if text.startswith("consul acl ") else _SIMILAR_WORDS
+    return tuple(text.split()[:count])
 
 
 def _without_similar(lines: Sequence[Line]) -> list[Line]:
     """Replace each long series of similar commands without output, such as one for each secret, with its first."""
+    # A text with several lines was kept apart to show the order.
+    repeats = Counter(line.text for line in lines)
     series: dict[tuple[str, ...], list[Line]] = {}
     for line in lines:
-        has_output = any(line.outputs.values())
-        key = (line.text,) if has_output else tuple(line.text.split()[:_SIMILAR_WORDS])
-        series.setdefault(key, []).append(line)
+        if not any(line.outputs.values()) and repeats[line.text] == 1:
+            series.setdefault(_first_words(line.text), []).append(line)
     omitted: set[int] = set()
     for first, *others in series.values():
         if len(others) >= _MAX_SIMILAR:
@@ -99,8 +140,11 @@ def _without_similar(lines: Sequence[Line]) -> list[Line]:
 
 
 def transcript_lines(commands: Iterable[Command]) -> list[Line]:
-    """Choose the lines of a step's transcript. If there are too many, the earliest queries are left out first."""
-    lines = _without_similar(_lines_by_text(commands))
+    """Choose the lines of a step's transcript. If there are too many, repeats and the earliest queries are left out."""
+    lines = _lines_by_text(commands)
+    if sum(not line.read_only for line in lines) > _MAX_LINES:
+        lines = _without_earlier_repeats(lines)
+    lines = _without_similar(lines)
     queries = [line for line in lines if line.read_only]
     # The last query shows how the step checked its result.
     omitted = set(map(id, queries[: min(max(len(lines) - _MAX_LINES, 0), len(queries) - 1)]))

@@ -11,7 +11,7 @@ import pytest
 from swarmbook.base.secrets import MASK, register
 from swarmbook.model.command import UNKNOWN_EXIT, Excerpt
 from swarmbook.model.transcript import Command, Request, Transcript
-from swarmbook.render.commands import as_html
+from swarmbook.render.commands import as_html, command_blocks
 from swarmbook.render.transcript import transcript_lines
 
 COMMANDS = [
@@ -81,6 +81,42 @@ def test_the_transcript_merges_hosts_and_similar_commands_and_keeps_the_last_que
         ("docker secret create a -", {"sw1": ""}, 3),
         ("docker info", {"sw1": "active"}, 0),
     ]
+
+
+def change(host, text, began):
+    return Command(host, text, 0, 1.0, began=began, excerpts=(Excerpt(text),))
+
+
+@pytest.mark.parametrize(
+    ("ran", "shown"),
+    [
+        ([("a", "start", 0), ("a", "stop", 2), ("a", "start", 4)], ["a start", "a stop", "a start"]),
+        ([("a", "stop", 0), ("b", "stop", 2), ("a", "start", 4), ("b", "start", 6)], ["ab stop", "ab start"]),
+        ([("a", "stop", 0), ("a", "start", 1), ("b", "stop", 1.5), ("b", "start", 3)], ["ab stop", "ab start"]),
+        (
+            [("a", "stop", 0), ("a", "start", 2), ("b", "stop", 4), ("b", "start", 6), ("c", "stop", 8)],
+            ["a stop", "a start", "b stop", "b start", "c stop"],
+        ),
+    ],
+    ids=["one host", "all hosts stop first", "in parallel", "rolling"],
+)
+def test_equal_changes_are_merged_only_if_the_order_is_kept(ran, shown) -> None:
+    commands = [change(*fields) for fields in ran]
+    assert [f"{''.join(line.outputs)} {line.text}" for line in transcript_lines(commands)] == shown
+    blocks = command_blocks(commands, 9999)
+    assert [block.splitlines()[1] for block in blocks] == [line.split()[1] for line in shown]
+
+
+def test_a_long_transcript_keeps_the_last_run_of_a_repeated_change() -> None:
+    commands = [change("a", text, 2 * position) for position, text in enumerate(["start", "stop"] * 8 + ["start"])]
+    assert [(line.text, line.earlier) for line in transcript_lines(commands)] == [("stop", 7), ("start", 8)]
+
+
+def test_the_list_of_commands_ends_with_the_last_outcome_of_a_query() -> None:
+    commands = [
+        Command("sw1", "query", code, 0.1, tail, read_only=True) for code, tail in [(0, ""), (1, "down"), (0, "")]
+    ]
+    assert ["down" in block for block in command_blocks(commands, 9999)] == [False, True, False]
 
 
 def test_commands_are_masked_and_only_failures_keep_their_output() -> None:
