@@ -39,6 +39,7 @@ case $output in
   *"$0: "*" [: "* | *"$0: "*" test: "*) [ $status != 2 ] || [ @{fixed_operands} = False ] || cannot_run ;;
 esac
 echo $status | as status
+echo "(exit code $status)" | as outcome
 [ -z "$output" ] || printf '%s' "$output" | tail -n 1 | head -c 65536 | as output"""
 #: Ends the probe if the host's shell lacks a feature.
 _TRIAL_SCRIPT = """(eval @{trial}) > /dev/null 2>&1 || { echo @{name} | as unsupported; exit; }"""
@@ -132,7 +133,7 @@ def _check_probe(check: str, fix: str) -> Probe[_Outcome]:
     script = [*_trials(check), sh(_CHECK_SCRIPT, check=check, fixed_operands=has_fixed_operands(check))]
     if fix_trials := _trials(fix):
         script += [sh("[ $status != 0 ] || exit 0"), *fix_trials]
-    return Probe(lines(*script), read)
+    return Probe(lines(*script), read, shown={"outcome": check})
 
 
 def _trials(script: str) -> list[Script]:

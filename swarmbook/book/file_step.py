@@ -19,22 +19,22 @@ from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, equal
 from swarmbook.render.file_diff import MAX_DIFF_BYTES, file_diff
 from swarmbook.ssh.channel import CommandStreams
-from swarmbook.ssh.commands import sh
+from swarmbook.ssh.commands import main_command, sh
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.probe import Facts, Probe, line, number, word
+from swarmbook.ssh.probe import Facts, Probe, WithoutOutput, line, number, word
 
 #: The text of a Secret that was formatted without ``reveal``.
 _FORMATTED_SECRET = re.compile(r"(?<!\*)\*{8}(?!\*)")
 
 _READ_SCRIPT = """file=@{path}
-if ! status=$(LC_ALL=C stat -c %f:%u:%g:%U:%G "$file" 2>&1); then
+if ! status=$(LC_ALL=C @!{read_status} 2>&1); then
   case $status in *"No such file or directory") exit 0 ;; esac
   echo "$status" >&2
   exit 1
 fi
 echo "$status" | as status
 [ -f "$file" ] && [ ! -L "$file" ] || exit 0
-digest=$(sha256sum < "$file") || exit
+digest=$(@!{read_digest}) || exit
 echo "$digest" | as digest
 head -c @{limit} "$file" | base64 | as start"""
 
@@ -60,7 +60,7 @@ cat > "$new"
 [ -z "$owner" ] || chown "$owner" "$new"
 chmod @{mode} "$new"
 sync "$new"
-mv -fT "$new" "$file"
+@!{replace}
 sync @{folder}"""
 
 
@@ -157,7 +157,11 @@ def _file_probe(path: str) -> Probe[_File | None]:
             start=base64.b64decode("".join(facts.get("start", ()))),
         )
 
-    return Probe(sh(_READ_SCRIPT, path=path, limit=MAX_DIFF_BYTES + 1), read)
+    read_status = sh("stat -c %f:%u:%g:%U:%G @{path}", path=path)
+    read_digest = sh("sha256sum < @{path}", path=path)
+    script = sh(_READ_SCRIPT, path=path, read_status=read_status, read_digest=read_digest, limit=MAX_DIFF_BYTES + 1)
+    # The digest of a short secret would allow guessing it.
+    return Probe(script, read, shown={"status": read_status, "digest": WithoutOutput(read_digest)})
 
 
 class _FileStep(HostStep[_File | None]):
@@ -209,6 +213,7 @@ class _FileStep(HostStep[_File | None]):
                 path=self._path,
                 folder=posixpath.dirname(self._path),
                 size=len(self._content),
+                replace=main_command(sh('mv -fT "$new" @{path}', path=self._path)),
                 owner=self._new_owner(seen[host.name]),
                 mode=f"{self._new_mode(seen[host.name]):03o}",
             )

@@ -30,7 +30,7 @@ from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
-from swarmbook.ssh.probe import Facts, Probe, name, number
+from swarmbook.ssh.probe import Facts, Probe, WithoutOutput, name, number
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, alternative_names, expiry_of
 
 __all__ = ["renew", "renew_certificates"]
@@ -156,14 +156,19 @@ def _expiry_probe(data_path: str) -> Probe[ExpiryDates]:
 
     A renewed certificate stored next to a member's data counts as that member's certificate.
     """
+    read_agent = sh("cat @{agent}/cert.pem", agent=AGENT)
+    read_member = sh(
+        """sed -n 's/^swarmbook_certificate_end_seconds{.*} \\([0-9]*\\)$/\\1/p' "$folder/certificates\""""
+    )
     script = sh(
-        """cat @{agent}/cert.pem 2>/dev/null | base64 -w0 | as agent
+        """@!{read_agent} 2>/dev/null | base64 -w0 | as agent
 for folder in @{volumes}/*-data/_data @!{own}; do
   # Match the metric name, because an unrelated volume may have a file with the same name.
-  end=$(sed -n 's/^swarmbook_certificate_end_seconds{.*} \\([0-9]*\\)$/\\1/p' "$folder/certificates" 2>/dev/null | sort -n | head -n 1)
+  end=$(@!{read_member} 2>/dev/null | sort -n | head -n 1)
   [ -z "$end" ] || echo "$folder $end $(base64 -w0 "$folder/renewed/cert.pem" 2>/dev/null)"
 done | as members""",
-        agent=AGENT,
+        read_agent=read_agent,
+        read_member=read_member,
         volumes=_VOLUMES_FOLDER,
         own=sh("@{path}/*", path=data_path) if data_path else sh(""),
     )
@@ -178,7 +183,7 @@ done | as members""",
             found[_holder_of_folder(folder, data_path)] = max(expiries)
         return found
 
-    return Probe(script, read)
+    return Probe(script, read, shown={"agent": WithoutOutput(read_agent), "members": WithoutOutput(read_member)})
 
 
 def _holder_of_folder(folder: str, data_path: str) -> CertificateHolder:

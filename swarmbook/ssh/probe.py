@@ -28,6 +28,7 @@ __all__ = [
     "Facts",
     "Probe",
     "Refused",
+    "WithoutOutput",
     "address",
     "container_id",
     "device",
@@ -71,6 +72,10 @@ class Refused(WorldError):
 Facts = Mapping[str, Sequence[str]]
 
 
+class WithoutOutput(str):
+    """A command in :attr:`Probe.shown` whose output is not known to be safe. A transcript shows only the command."""
+
+
 @dataclass(frozen=True)
 class Probe(Generic[T]):
     """A script that queries a host, and the function that parses its output.
@@ -89,6 +94,7 @@ class Probe(Generic[T]):
         read: A pure function from the facts to the result. It raises, for example, ``ValueError`` for invalid facts.
         shown: The facts that a step's transcript shows, which must hold no secret and no user data. Each maps to the
             part of the script that reads it, or to an empty string for the pipeline that ends in that fact.
+            Any other fact can be listed with :class:`WithoutOutput`.
     """
 
     script: Script

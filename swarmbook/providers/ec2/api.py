@@ -112,7 +112,7 @@ class Ec2Api:
         self._credentials = credentials()
         self._timeout_s = timeout_s
         self._sleep = sleep
-        #: Receives each call that changes something, except an order. ``Orders`` records that with its outcome.
+        #: Receives the listings of instances and the changes, except orders, which ``Orders`` records.
         self.transcript = Transcript()
 
     @contextlib.contextmanager
@@ -230,8 +230,9 @@ class Ec2Api:
 
     def instances(self, cluster: str) -> list[Instance]:
         """List the instances with a cluster's tag, sorted by ID. Recently terminated instances are included."""
+        command = ["describe-instances", "--filters", f"Name=tag:{CLUSTER_TAG},Values={cluster}"]
         found = self._call(
-            "the account's instances", lambda ec2: ec2.list_nodes(ex_filters={f"tag:{CLUSTER_TAG}": cluster})
+            "the account's instances", lambda ec2: ec2.list_nodes(ex_filters={f"tag:{CLUSTER_TAG}": cluster}), command
         )
         with self._parsing():
             return sorted((Instance.from_libcloud(each) for each in found), key=lambda instance: instance.id)
@@ -403,7 +404,8 @@ class Ec2Api:
             return
         action, *options = command
         text = shlex.join(["aws", "ec2", action, "--region", self.region, *options])
-        with self.transcript.sending(cloud_request(text)) as request:
+        request = cloud_request(text, read_only=action.startswith("describe-"))
+        with self.transcript.sending(request):
             try:
                 yield
             except Exception as error:

@@ -61,7 +61,7 @@ def _parse_host_info(facts: Facts) -> HostInfo:
     return HostInfo(id, tuple(address(line) for line in facts["has"]), tuple(address(line) for line in facts["source"]))
 
 
-HOST_INFO: Probe[HostInfo] = Probe(_HOST_INFO_SCRIPT, _parse_host_info)
+HOST_INFO: Probe[HostInfo] = Probe(_HOST_INFO_SCRIPT, _parse_host_info, shown={"has": ""})
 #: Directories that a build creates on every node. Notebook 90 removes them.
 _INSTALLED_DIRS = ("/etc/swarmbook", "/etc/swarmbook-wall")
 

@@ -114,7 +114,7 @@ class SoftLayerApi:
         self._guests = SoftLayer.VSManager(self._client)
         self._sleep = sleep
         self._timeout_s = timeout_s
-        #: Receives each call that changes something, except an order. ``Orders`` records that with its outcome.
+        #: Receives the listings of instances and the changes, except orders, which ``Orders`` records.
         self.transcript = Transcript()
 
     def close(self) -> None:
@@ -163,16 +163,21 @@ class SoftLayerApi:
             "tagReferences": {"tag": {"name": {"operation": "in", "options": [{"name": "data", "value": [tag]}]}}}
         }
         order = {"id": {"operation": "orderBy", "options": [{"name": "sort", "value": ["ASC"]}]}}
-        for criteria in ({"domain": {"operation": domain}}, tagged):
-            for instance in self._list_instances({"virtualGuests": {**criteria, **order}}):
+        searches: dict[str, Mapping[str, Any]] = {
+            f"--domain={domain}": {"domain": {"operation": domain}},
+            f"--tag={tag}": tagged,
+        }
+        for option, criteria in searches.items():
+            for instance in self._list_instances({"virtualGuests": {**criteria, **order}}, option):
                 if instance.domain == domain or tag in instance.tags:
                     by_id[instance.id] = instance
         return [by_id[id] for id in sorted(by_id)]
 
-    def _list_instances(self, criteria: Mapping[str, Any]) -> list[Instance]:
+    def _list_instances(self, criteria: Mapping[str, Any], option: str) -> list[Instance]:
         response = self._read(
             "the account's instances",
             lambda: self._client.call("Account", "getVirtualGuests", mask=_INSTANCE_MASK, filter=criteria, iter=True),
+            ["vs", "list", option],
         )
         with self._parsing():
             return [Instance.from_json(entry) for entry in response]
@@ -240,7 +245,7 @@ class SoftLayerApi:
     # -- errors ------------------------------------------------------------------------------------------------
 
     @contextlib.contextmanager
-    def _recorded(self, command: Sequence[str]) -> Iterator[None]:
+    def _recorded(self, command: Sequence[str], *, read_only: bool = False) -> Iterator[None]:
         """Record a call as the equivalent arguments of ``slcli``. Without arguments, record nothing."""
         if not command:
             yield
@@ -248,7 +253,7 @@ class SoftLayerApi:
         text = shlex.join(["slcli", *command])
         if self.rehearsal:
             text += "  # REHEARSAL"
-        with self.transcript.sending(cloud_request(text)) as request:
+        with self.transcript.sending(cloud_request(text, read_only=read_only)) as request:
             try:
                 yield
             except Exception as error:
@@ -257,10 +262,11 @@ class SoftLayerApi:
                     request.exit = 1
                 raise
 
-    def _read(self, what: str, call: Callable[[], T]) -> T:
+    def _read(self, what: str, call: Callable[[], T], command: Sequence[str] = ()) -> T:
         for pause in (*_RETRY_DELAYS_S, None):
             try:
-                return call()
+                with self._recorded(command, read_only=True):
+                    return call()
             except Exception as error:
                 if not _is_call_error(error):
                     raise

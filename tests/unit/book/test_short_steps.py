@@ -20,6 +20,7 @@ from swarmbook.book.shell_text import bash_features, starts_background_program
 from swarmbook.cli import main
 from swarmbook.render.changes import plan_text
 from swarmbook.render.file_diff import file_diff
+from swarmbook.render.transcript import transcript_lines
 from swarmbook.ssh.keys import generate_key
 
 TOKEN = "correct-horse-battery"
@@ -400,3 +401,17 @@ def test_the_standard_output_of_a_failed_command_is_not_recorded(book, home):
         with pytest.raises(SwarmbookError) as caught:
             step()
         assert "zebra" not in f"{caught.value} {book.transcript.since(0)}"
+
+
+def test_a_passing_check_is_in_the_transcript_without_its_output(book):
+    check = "echo 'some data'"
+    (line,) = transcript_lines(ensure(book, "x", check=check, fix="false").commands)
+    assert line.text == check and "data" not in line.outputs["web"]
+
+
+def test_the_transcript_of_a_file_has_neither_its_content_nor_its_digest(book, home):
+    for programs in (["mv", "stat", "sha256sum"], ["stat", "sha256sum"]):
+        lines = transcript_lines(ensure_file(book, home / "file", "zebra").commands)
+        assert [line.text.split()[0] for line in lines] == programs
+        assert all(line.text.endswith(str(home / "file")) for line in lines)
+        assert [line.text.split()[0] for line in lines if line.outputs["web"]] == ["stat"]

@@ -849,7 +849,9 @@ def test_the_steps_show_the_price_and_require_confirmation_to_order_and_cancel(
     assert sorted(text.split()[2] for text in changes) == ["add"] + ["create"] * 3 + ["edit"] * 3
     assert all(text.endswith("# REHEARSAL") for text in changes)
     assert [node.name for node in Cluster("lab", home).nodes] == NAMES
-    assert provision.machines(steps()).changes == (), "a second run orders nothing and needs no confirmation"
+    repeated = provision.machines(steps())
+    assert repeated.changes == (), "a second run orders nothing and needs no confirmation"
+    assert {command.excerpts[0].text.split()[2] for command in repeated.commands} == {"list"}
     with raises(Code.NOT_CONFIRMED, "CANCEL", "sw1.example.com"):
         provision.cancel(steps("91"))
     cancelled = provision.cancel(steps("91", confirm="CANCEL"))
