@@ -6,8 +6,16 @@ from typing import Any
 
 import click
 
+from swarmbook.api.selection import adapt_to_skipped_nodes
 from swarmbook.api.session import Session
-from swarmbook.cli.common import example, exit_with, json_option, require_machines, with_parameters
+from swarmbook.cli.common import (
+    example,
+    exit_with,
+    json_option,
+    require_machines,
+    with_parameters,
+    with_skip_nodes_option,
+)
 from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
@@ -15,6 +23,7 @@ from swarmbook.params import Params
 
 @click.command(epilog=example("swarmbook standby params/lab.yaml --take-over switch"))
 @with_parameters
+@with_skip_nodes_option
 @click.option(
     "--take-over",
     "takeover",
@@ -40,11 +49,7 @@ def standby(params: Params, takeover: Any, **options: Any) -> None:
     """
     require_machines(params, "standby")
     params = params.model_copy(update={"takeover": takeover or params.takeover})
-    exit_with(
-        Session(
-            params,
-            [PhaseId.STANDBY] if params.takeover != "no" else [PhaseId.GALERA, PhaseId.STANDBY],
-            "standby",
-            **options,
-        ).run()
-    )
+    numbers = [PhaseId.STANDBY]
+    if params.takeover == "no":
+        numbers = adapt_to_skipped_nodes([PhaseId.GALERA, PhaseId.STANDBY], params)
+    exit_with(Session(params, numbers, "standby", **options).run())

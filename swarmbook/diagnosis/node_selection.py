@@ -12,8 +12,12 @@ from swarmbook.model.phases import PHASES, PhaseId
 from swarmbook.params import Params
 from swarmbook.params.without import without_nodes
 
-#: The phases that take a node out of service.
-_NEEDS_EVERY_NODE = (PhaseId.ROLLING, PhaseId.DRILL)
+#: The phases that need every node, each with the reason.
+_REFUSALS = {
+    PhaseId.ROLLING: "restarting another node could cost the quorum",
+    PhaseId.DRILL: "another fault could cost the quorum",
+    PhaseId.SCALE: "changing the membership could cost the quorum",
+}
 
 
 def select_nodes(params: Params, numbers: Sequence[str]) -> Params:
@@ -22,10 +26,10 @@ def select_nodes(params: Params, numbers: Sequence[str]) -> Params:
     Raises:
         HostUnreachable: A node is missing, and it is not safe to run the notebooks without it.
     """
+    refusal = _refusal(numbers)
     consequence = _consequence(params, numbers)
-    disrupts = any(number in _NEEDS_EVERY_NODE for number in numbers)
     skips = all(number in PHASES and PHASES[number].skips_missing_nodes for number in numbers)
-    if not (skips or consequence or disrupts):
+    if not (skips or consequence or refusal):
         return params
     # A parameter file or a notebook can also set `without`.
     if listed := [name for name in params.without if name in params.nodes]:
@@ -34,30 +38,34 @@ def select_nodes(params: Params, numbers: Sequence[str]) -> Params:
         missing = missing_minority(book)
     if not missing:
         return params
-    subject = join_with_verb(missing, "does", "do")
-    start = "start it, or replace it: swarmbook replace PARAMS " + " ".join(missing)
-    if disrupts:
-        raise HostUnreachable(
-            f"{subject} not respond, and stopping another node could cost the quorum; nothing was changed",
-            where=", ".join(missing),
-            next=start,
-        )
-    if consequence:
-        options = " ".join(f"--without {name}" for name in [*params.without, *missing])
-        raise HostUnreachable(
-            f"{subject} not respond, and {consequence}; nothing was changed",
-            where=", ".join(missing),
-            next=f"repeat the command with {options}; or {start}",
-        )
-    announce_skipped(missing)
-    return without_nodes(params, missing)
+    if not (refusal or consequence):
+        announce_skipped(missing)
+        return without_nodes(params, missing)
+    repair = f"start the machine, or replace it: swarmbook replace PARAMS {' '.join(missing)}"
+    options = " ".join(f"--without {name}" for name in [*params.without, *missing])
+    raise HostUnreachable(
+        f"{join_with_verb(missing, 'does', 'do')} not respond, and {refusal or consequence}; nothing was changed",
+        where=", ".join(missing),
+        next=repair if refusal else f"repeat the command with {options}; or {repair}",
+    )
+
+
+def _refusal(numbers: Sequence[str]) -> str:
+    """Return the reason why these notebooks need every node, or an empty string."""
+    if PhaseId.DESTROY in numbers and PhaseId.GALERA in numbers:
+        return "would return to the new cluster with the old data and secrets"
+    return next((_REFUSALS[number] for number in numbers if number in _REFUSALS), "")
 
 
 def _consequence(params: Params, numbers: Sequence[str]) -> str:
     """Return the reason why these notebooks need ``--without`` to skip a node, or an empty string."""
     if PhaseId.RESTORE in numbers:
         return "would keep the old data"
+    if PhaseId.DESTROY in numbers:
+        return "would keep the cluster's data and secrets"
     # These stages install or remove the source's login on every member.
     if PhaseId.MIGRATE in numbers and params.migrate_stage not in ("assess", "copy"):
         return "would not get or remove the source's login"
+    if PhaseId.STANDBY in numbers and PhaseId.GALERA in numbers:
+        return "would not get the source's certificates"
     return ""

@@ -335,6 +335,7 @@ _MAINTENANCE_PHASES = (
         ),
         log_sources=_GALERA_LOGS,
         promotes_standby=True,
+        skips_missing_nodes=True,
     ),
     Phase(
         number=PhaseId.ROTATE,
