@@ -145,7 +145,7 @@ def test_a_killed_switchover_is_reported_and_can_be_finished(pair: LabPair) -> N
 
     finish = f"standby {far.file()} --take-over switch"
     for lab in (near, far):
-        lab.book("status").expect(1, finish, "explain standby-fenced")
+        lab.book("status").expect(1, finish, "swarmbook explain standby-fenced")
     (alert,) = until(lambda: alerts_named(near, "StandbyFenced"), pause=1)
     assert "--take-over switch" in alert["next"]
     assert (takes_writes(near), takes_writes(far)) == ([], [])

@@ -32,7 +32,6 @@ KINDS = ("alone", "together", "alone", "reports")
 #: Seconds without an answer after which the cluster counts as stopped.
 _STOPPED_AFTER_S = 90
 _CLIENT_OPTIONS = {
-    "database": DATABASE,
     "autocommit": True,
     "use_unicode": False,
     "client_flag": CLIENT.MULTI_STATEMENTS,
@@ -94,12 +93,13 @@ def assert_sessions_pass(lab, **options):
     lab.book("verify", "--deep").expect(0)
 
 
-def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS, keep_going=False):
+def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS, keep_going=False, after_batch=None):
     """Run batches of about ``statements`` statements in all on a running lab, and return a report.
 
     Args:
         login: PyMySQL's arguments for the application's account at the writer endpoint.
         keep_going: Continue after a failure, once the cluster has recovered.
+        after_batch: Called with the writer and the report. Each batch then has its own database, which is kept.
     """
     report = Report(seed)
     with contextlib.ExitStack() as stack:
@@ -109,7 +109,7 @@ def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS,
         reference = stack.enter_context(open_reference(source))
         reference.load("mysql", b"source /usr/share/swarmbook/time_zones.sql\n")
         reference.rows("SET time_zone = '+00:00'")
-        source.grant(params.mariadb_user, f"ALL ON {DATABASE}.*")
+        source.grant(params.mariadb_user, f"ALL ON `{DATABASE}%`.*")
         reference_login = {"unix_socket": str(source.socket), "user": params.mariadb_user, "ssl_disabled": True}
         reference_login["password"] = sources.PASSWORD.encode()
         vocabulary = read_vocabulary(reference)
@@ -117,13 +117,18 @@ def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS,
         while report.statements < statements and (keep_going or not report.failures):
             kind = kinds[number % len(kinds)]
             generator = Statements(random.Random(f"{seed}-{number}"), vocabulary, kind)
-            batch = Batch(f"batch {number}", generator, login, report)
+            database = f"{DATABASE}_{number}" if after_batch else DATABASE
+            batch = Batch(f"batch {number}", generator, login, report, database)
             try:
                 with _open_members(params) as members:
                     if kind == "together":
                         batch.run_together(members)
                     else:
                         batch.run_alone(members, reference, reference_login)
+                    if after_batch:
+                        after_batch(members[0], report)
+                    else:
+                        members[0].rows(f"DROP DATABASE {database}")
             except (ClusterFailed, pymysql.MySQLError) as error:
                 batch.fail(f"the cluster has stopped or lost a member: {error}")
             number += 1
@@ -154,14 +159,14 @@ def _open_members(params):
         for member in members:
             if _state(member)["wsrep_cluster_conf_id"] != state["wsrep_cluster_conf_id"]:
                 raise ClusterFailed(f"{member.name} has seen a change of membership")
-        members[0].rows(f"DROP DATABASE {DATABASE}")
 
 
 class Batch:
     """Statements on a new database. The first of the ``members`` is the writer."""
 
-    def __init__(self, name, generator, login, report):
+    def __init__(self, name, generator, login, report, database):
         self._name = name
+        self._database = database
         self._generator = generator
         self._login = login
         self._report = report
@@ -199,7 +204,7 @@ class Batch:
         objects = self._compare_members(members)
         if not is_comparable:
             return
-        for name, difference in differences(read_objects(reference, DATABASE), objects, _UNREPEATABLE_COLUMNS):
+        for name, difference in differences(read_objects(reference, self._database), objects, _UNREPEATABLE_COLUMNS):
             self.fail(f"{name} differs from the standalone server's: {difference}")
 
     def _is_versioned_replace(self, statement):
@@ -225,14 +230,14 @@ class Batch:
                     return
 
     def _create_database(self, server):
-        server.rows(f"DROP DATABASE IF EXISTS {DATABASE}")
-        server.rows(f"CREATE DATABASE {DATABASE}")
-        server.rows(f"GRANT ALL ON {DATABASE}.* TO %s", self._login["user"])
+        server.rows(f"DROP DATABASE IF EXISTS {self._database}")
+        server.rows(f"CREATE DATABASE {self._database}")
+        server.rows(f"GRANT ALL ON {self._database}.* TO %s", self._login["user"])
 
     def _connect(self, login):
         def connect():
             with contextlib.suppress(pymysql.OperationalError):
-                return pymysql.connect(**login | _CLIENT_OPTIONS)
+                return pymysql.connect(**login | _CLIENT_OPTIONS, database=self._database)
 
         return contextlib.closing(until(connect, timeout=_STOPPED_AFTER_S, pause=0.5, why="the endpoint has no writer"))
 
@@ -253,9 +258,9 @@ class Batch:
         """Check that commits continue and that the members are equal. Return the writer's objects."""
         self._run_session(["CREATE TABLE last_commit (id INT PRIMARY KEY)", "INSERT INTO last_commit VALUES (1)"])
         with ThreadPoolExecutor() as pool:
-            on_writer, *on_readers = pool.map(lambda member: read_objects(member, DATABASE), members)
+            on_writer, *on_readers = pool.map(lambda member: read_objects(member, self._database), members)
         # Rows can arrive between the check that a table is empty and its new column. The writer must then list it.
-        is_reported = f"{DATABASE}." in members[0].take_files(_UNCOMPARED_FILES)
+        is_reported = f"{self._database}." in members[0].take_files(_UNCOMPARED_FILES)
         for member, objects in zip(members[1:], on_readers):
             for name, difference in differences(on_writer, objects, {"random"} if is_reported and together else set()):
                 self.fail(f"{name} on {member.name} differs from the writer's: {difference}")

@@ -1,0 +1,125 @@
+"""A restore reproduces whatever generated sessions and an administrator have committed since the backup.
+
+With SWARMBOOK_TEST_RELEASE=COMMIT, that commit of swarmbook builds, backs up and restores instead.
+"""
+
+import os
+import random
+import re
+from dataclasses import dataclass
+
+import pytest
+
+from swarmbook.params import load_params
+
+from .generated.administration import administer, read_accounts
+from .generated.contents import Contents, differences
+from .generated.objects import read_objects
+from .generated.servers import open_member
+from .generated.sessions import KINDS, login_of, run_sessions
+from .releases import Release
+
+pytestmark = pytest.mark.timeout(3600)
+STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "2000"))
+SEED = int(os.environ.get("SWARMBOOK_GENERATED_SEED", "1"))
+_ADMINISTRATOR_STATEMENTS = 60
+#: A restore computes these with the default time zone: see docs/limits.md.
+_STORED_COLUMN = re.compile(r"\s*`(\w+)` .* GENERATED ALWAYS AS .* STORED")
+
+
+@dataclass(frozen=True)
+class Point:
+    gtid: str
+    objects: dict
+    accounts: dict
+
+
+def without_stored_columns(contents):
+    stored = {match[1] for match in map(_STORED_COLUMN.match, contents.definition) if match}
+    kept = [at for at, column in enumerate(contents.columns) if column not in stored]
+    rows = [tuple(row[at] for at in kept) for row in contents.rows]
+    return Contents(contents.definition, [contents.columns[at] for at in kept], rows)
+
+
+def read_point(server):
+    objects = {
+        f"{database}: {name}": without_stored_columns(contents)
+        for (database,) in server.rows("SHOW DATABASES LIKE 'generated%'")
+        for name, contents in read_objects(server, database).items()
+    }
+    ((gtid,),) = server.rows("SELECT WSREP_LAST_SEEN_GTID()")
+    return Point(gtid, objects, read_accounts(server))
+
+
+def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
+    """Run sessions after a backup, and compare restores with the cluster at the end and at some points before it."""
+    if commit := os.environ.get("SWARMBOOK_TEST_RELEASE"):
+        swarmbook = Release(commit, lab, tmp_path).swarmbook
+        # The release's own faults with an application's SQL would end the test before the restore.
+        statements = 0
+    else:
+
+        def swarmbook(*arguments):
+            lab.book(*arguments).expect(0)
+
+    swarmbook("run")
+    swarmbook("backup")
+    params = load_params(lab.home / lab.file())
+    rng = random.Random(SEED)
+    marks = [statements * (part + 1) // (earlier_points + 1) for part in range(earlier_points)]
+    points = []
+
+    def after_batch(writer, report):
+        assert administer(writer, rng, _ADMINISTRATOR_STATEMENTS)
+        if marks and report.statements >= marks[0]:
+            del marks[0]
+            points.append(read_point(writer))
+
+    endpoint = lab.book("endpoint", "--json").expect(0).json
+    report = run_sessions(
+        params, login_of(endpoint), statements=statements, seed=SEED, kinds=kinds, after_batch=after_batch
+    )
+    print(report)  # noqa: T201 - the refusals by cause
+    assert not report.failures, "\n".join(report.failures)
+    with open_member(params, endpoint["writer"]["member"].partition("-")[2]) as writer:
+        administer(writer, rng, _ADMINISTRATOR_STATEMENTS)
+        for statement in (
+            "CREATE OR REPLACE ROLE gen_last",
+            "CREATE OR REPLACE USER gen_zoe",
+            "GRANT gen_last TO gen_zoe",
+        ):
+            writer.rows(statement)
+        end = read_point(writer)
+        ((_, history),) = writer.rows("SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")
+    swarmbook("archive")
+    targets = [(end.gtid if commit else "latest", end), *((f"{point.gtid}@{history[:8]}", point) for point in points)]
+    for target, expected in targets:
+        swarmbook("restore", "--to", target, "--yes")
+        with open_member(params, params.members()[-1]) as member:
+            actual = read_point(member)
+        assert dict(differences(expected.objects, actual.objects)) == {}
+        assert actual.accounts == expected.accounts
+
+
+def make(make_lab, nodes):
+    return make_lab(
+        nodes,
+        lab_disk_gb=8,
+        swarm_managers=1,
+        with_endpoint=True,
+        endpoint_writer_port=3307,
+        mariadb_binlog_days=1,
+        mariadb_version=os.environ.get("SWARMBOOK_TEST_SERIES", "11.8"),
+    )
+
+
+def test_a_restore_reproduces_a_few_sessions(make_lab, tmp_path):
+    lab = make(make_lab, ["r1"])
+    assert_restores(lab, tmp_path, statements=300, kinds=["alone", "reports"], earlier_points=0)
+    lab.close()
+
+
+@pytest.mark.long
+def test_restores_from_a_readers_logs_reproduce_many_sessions(make_lab, tmp_path):
+    lab = make(make_lab, ["r1", "r2", "r3"])
+    assert_restores(lab, tmp_path, statements=STATEMENTS, kinds=KINDS, earlier_points=2)
