@@ -434,7 +434,11 @@ class Params(BaseModel):
         "26",
         "retention policy, applied after each backup; empty: keep all backups",
     )
-    backup_verify: bool = _param(False, "26", "run a test restore after the backup and read every table")
+    backup_verify: bool = _param(
+        False,
+        "26",
+        "run a test restore after the backup: replay the archive, compare a sample of the rows, and read every table",
+    )
     archive_days: int = _param(7, "11 26", "how far back a point-in-time restore can go, in days", ge=1, le=99)
     backup_timeout: int = _param(
         14400, "11 12 13 14 15 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800
