@@ -5,7 +5,8 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from swarmbook.base.errors import OutOfOrder
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.cli.kit import _end_of_archive
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import Segment
@@ -76,3 +77,13 @@ def test_a_backup_that_is_dated_after_commits_it_lacks_is_refused_with_targets_t
 @pytest.mark.parametrize("segments", [[], archive(11, 20)])
 def test_a_backup_that_has_every_archived_commit_needs_no_replay(segments):
     assert target_of([backup(20, day=1)], segments) == ""
+
+
+def test_a_gap_is_refused_with_the_last_point_before_it():
+    backups = [backup(20, day=-1)]
+    segments = [*archive(21, 22), *archive(25, 30)]
+    with pytest.raises(UsageError) as caught:
+        target_of(backups, segments)
+    assert caught.value.code is Code.MOMENT_BEHIND_GAP
+    (target,) = re.findall(r"restore_to='([^']+)'", caught.value.next)
+    assert restored(target, backups, segments) == ("7-7-20", [22])

@@ -1,14 +1,27 @@
 """`swarmbook plan --for COMMAND` plans the notebooks and parameters that the command runs."""
 
+from datetime import datetime, timezone
+
 import pytest
 from click.testing import CliRunner
 
 from swarmbook.api.selection import for_command
 from swarmbook.cli import main
+from swarmbook.components.backup.restic import Contents
+from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 
 BUILD = "01 02 03 04 05 06 07 08"
+BACKUP = Snapshot(
+    "b",
+    datetime(2020, 1, 1, tzinfo=timezone.utc),
+    "lab",
+    "galera",
+    position="a2b41c1f:10",
+    gtid="7-7-10",
+    complete=True,
+)
 
 
 @pytest.mark.parametrize(
@@ -19,6 +32,7 @@ BUILD = "01 02 03 04 05 06 07 08"
         ("replace sw3", "replace=[sw3]", f"23 {BUILD} 20 24"),
         ("rebuild", "", "90 03 04 05 06 07 08 20 24"),
         ("restore", "", "27 07 08 20 24"),
+        ("restore --to latest", "restore_to=latest", "27 07 08 20 24"),
         ("restore --only shop", "restore_only=shop", "12"),
         ("rotate all", "", "29 03 04 07 24"),
         ("rotate consul engine", "rotate=[consul, engine]", "29 03 04 24"),
@@ -37,7 +51,8 @@ def test_planning_a_command_selects_the_same_notebooks_and_parameters_as_running
     monkeypatch.setattr(
         "swarmbook.api.functions.plan_with_progress", lambda params, numbers, cluster: stop(params, numbers)
     )
-    monkeypatch.setattr("swarmbook.api.session.Session.run", lambda session: stop(session.params, session.numbers))
+    monkeypatch.setattr("swarmbook.api.session.Session._run", lambda session: stop(session.params, session.numbers))
+    monkeypatch.setattr("swarmbook.phases.restore.target.contents_to_restore", lambda *_: Contents([BACKUP]))
     monkeypatch.setattr("swarmbook.phases.rotation.two_stages", lambda book: [])
     monkeypatch.setattr(Cluster, "exists", lambda cluster: True)
     monkeypatch.setattr(Cluster, "leaving", lambda cluster, nodes: ["sw4"])
@@ -55,6 +70,7 @@ def test_planning_a_command_selects_the_same_notebooks_and_parameters_as_running
     planned, run = selections
     assert planned == run
     assert run[1] == notebooks
+    assert run[0]["restore_to"].endswith("7-7-10@a2b41c1f") == ("latest" in line)
 
 
 def test_rotating_all_credentials_updates_monitoring_only_if_monitoring_was_deployed(tmp_path, monkeypatch):

@@ -26,7 +26,6 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup import restic as restic_module
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, required_space
-from swarmbook.components.backup.replay import replay_command
 from swarmbook.components.backup.repository import PASSWORD, contents_of, record_repository_use, repository_address
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source
@@ -203,7 +202,10 @@ def restic_listing(*snapshots: Snapshot) -> list[dict[str, Any]]:
 
 
 def test_a_snapshot_round_trips_through_its_tags() -> None:
-    snapshots = [snapshot(1, gtid="0-1-2,1-1-3"), snapshot(2, complete=False, position="", size=0, seconds=0.0)]
+    snapshots = [
+        snapshot(1, gtid="0-1-2,1-1-3", chain=2, fingerprint="0a"),
+        snapshot(2, complete=False, position="", size=0, seconds=0.0),
+    ]
     parsed = read_snapshots(
         [*restic_listing(*reversed(snapshots)), {"id": "f" * 64, "time": "x", "tags": ["others"]}, {"id": "0"}]
     )
@@ -475,14 +477,6 @@ def test_the_error_for_an_unrestorable_target_suggests_the_nearest_restorable_ta
 def test_the_plan_warns_if_the_restore_point_is_approximate() -> None:
     seen = RestoreState({"sw1": DATA}, snapshot(7), 1, replay_plan=RestorePlan(snapshot(7), "7-7", (), NOW))
     assert "WARNING" in sentence(planned(seen, restore_to="2030-01-02 03:04:05")[1])
-
-
-def test_the_replay_command_selects_transactions_by_gtid() -> None:
-    script = replay_command("c", "7-8", "/restore/.replay/0", ("binlog.000007", "binlog.000008"), 10, 15)
-    assert "--do-domain-ids=7 --start-position=7-8-10 --stop-position=7-8-15 binlog.000007 binlog.000008" in script
-    assert "--start-position=7-8-10,100001-8-3 " in replay_command(
-        "c", "7-8", "/x", ("b.000001",), 10, 15, ("100001-8-3",)
-    )
 
 
 # -- restic itself -------------------------------------------------------------------------------------------------------

@@ -1,16 +1,19 @@
 """Backups, retention and the choice of the latest backup, after a clock was wrong."""
 
+import time
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 from types import SimpleNamespace
 
 import pytest
 
+from swarmbook.book.book import Book
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.change import Action
 from swarmbook.model.pitr import expired_by_age
 from swarmbook.model.snapshots import Snapshot, possibly_later_backup, select_snapshot
 from swarmbook.phases.backup import step
+from tests.unit.doubles import Fleet, Host
 
 NOW = datetime.now(timezone.utc)
 OWNER = "lab/galera"
@@ -36,8 +39,38 @@ class Repository:
     def forget(self, ids):
         self.snapshots = [snapshot for snapshot in self.snapshots if snapshot.id not in ids]
 
-    def check(self):
+    def check(self, **options):
         return ""
+
+
+def fleet_with_clocks(*lags_days):
+    """Return the nodes sw1, sw2 and so on, whose clocks are behind this computer's by the given days."""
+    clocks = {f"sw{number}": int(time.time()) - lag * 86400 for number, lag in enumerate(lags_days, 1)}
+    return Fleet({name: Host(name, now) for name, now in clocks.items()})
+
+
+@pytest.mark.parametrize(
+    ("node_lags_days", "removes"),
+    [([0, 0, 0], True), ([365, 365, 365], False), ([0, 365, 365], False), ([0, 0, 365], True), ([-365] * 3, True)],
+    ids=["same", "control host ahead", "ahead of most nodes", "one node behind", "control host behind"],
+)
+@pytest.mark.parametrize("with_backups", [True, False])
+def test_no_backup_is_removed_if_the_clock_is_ahead_of_most_nodes(
+    open_book, monkeypatch, node_lags_days, removes, with_backups
+):
+    repository = Repository(backup(8, days=-365), backup(9, days=-364))
+    monkeypatch.setattr(step, "repository_of", lambda book: repository)
+    monkeypatch.setattr(step, "contents_of", repository.contents)
+    monkeypatch.setattr(Book, "fleet", fleet_with_clocks(*node_lags_days))
+    book = open_book("26", nodes=["sw1", "sw2", "sw3"], backup_maintain=True, with_backups=with_backups)
+    seen = replace(step.take.observe(book), takes_backup=not with_backups, source="sw1")
+
+    actions = {change.action for change in step.take.plan(book.params, seen)}
+    failed = {check.name for check in step.take.verify(book.params, seen) if not check.ok}
+
+    assert bool(actions & {Action.EXPIRE_BACKUPS, Action.FORGET_BACKUPS}) == removes
+    assert (Action.BACKUP in actions) == seen.takes_backup
+    assert ("clock" in failed) != removes
 
 
 def test_a_backup_from_the_future_neither_counts_as_the_new_backup_nor_displaces_it(open_book, monkeypatch):
@@ -48,6 +81,7 @@ def test_a_backup_from_the_future_neither_counts_as_the_new_backup_nor_displaces
     monkeypatch.setattr(step, "writer_among", lambda *_: "")
     monkeypatch.setattr(step, "choose_backup_source", lambda *_: "sw1")
     monkeypatch.setattr(step, "publish_metric", lambda *_: None)
+    monkeypatch.setattr(Book, "fleet", fleet_with_clocks(0, 0, 0, 0))
     book = open_book("26", backup_keep="1 last")
 
     before = step.take.observe(book)

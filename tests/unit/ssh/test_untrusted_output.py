@@ -28,6 +28,7 @@ from hypothesis import strategies as st
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.sanitize import sanitize_text
+from swarmbook.components.backup.logs import BinlogPosition, Member
 from swarmbook.components.firewall.ports import Port
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
@@ -91,7 +92,10 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.backup.table_checks:table_report_probe": [("swarmbook-trial", ["--user=mysql"])],
     "swarmbook.phases.backup.restore_test:member_position_probe": [("a" * 12, "/x")],
     "swarmbook.components.backup.logs:position_probe": [("a" * 12,)],
-    "swarmbook.phases.scheduled_backups:_purge_privilege_probe": [("a" * 12,)],
+    "swarmbook.phases.scheduled_backups:_privileges_probe": [("a" * 12,)],
+    "swarmbook.components.backup.logs:fingerprint_probe": [(Member("a" * 12, BinlogPosition(True, source="7-7")), "binlog.000002", 812)],
+    "swarmbook.components.backup.sample_digests:_probe": [(["mariadb"], "SELECT 1", "seed")],
+    "swarmbook.diagnosis.restorable:_metrics_probe": [(Params(),)],
     "swarmbook.components.galera.transfers:tasks_probe": [("galera_sw1",)],
     "swarmbook.components.backup.logs:log_sizes_probe": [("",), ("", "binlog.000002")],
     "swarmbook.components.backup.logs:binlogs_probe": [("a" * 12, 41234, 812)],
@@ -102,7 +106,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.rolling.turn:_engine_upgrade_probe": [(FAMILIES["debian"],)],
     "swarmbook.components.health_gate:_incomplete_services_probe": [("lab",)],
     "swarmbook.phases.restore.probe:data_directory_probe": [(Params(), "sw1")],
-    "swarmbook.components.galera.replication_source:replication_source_probe": [("galera_sw1",)],
+    "swarmbook.components.galera.replication_source:_source_probe": [("galera_sw1", "SELECT 1")],
     "swarmbook.phases.standby.local_writes:local_writes_probe": [(Params(), "sw1")],
     "swarmbook.phases.standby.probe:standby_member_probe": [(Params(), "sw1")],
     "swarmbook.phases.scale.observe:_other_stacks_probe": [("sw1", ["galera"])],

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import struct
-import subprocess
 import tarfile
 import zlib
 from dataclasses import replace
@@ -21,7 +20,7 @@ from swarmbook.base.codes import Code
 from swarmbook.components.backup.archiver import ArchiveRun
 from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, empty_tar, index_file
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
-from swarmbook.components.backup.replay import _require_continuity, extract_command
+from swarmbook.components.backup.relay_log import RelayLog, _require_continuity
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import (
     Segment,
@@ -47,12 +46,14 @@ from swarmbook.model.pitr import (
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
 from swarmbook.phases.backup import find_statements
-from swarmbook.phases.backup.archiving import _SshLogSource
+from swarmbook.phases.backup.archiving import SshLogSource
 from swarmbook.ssh.channel import Output
+from swarmbook.ssh.probe import Probe
 from swarmbook.testing.errors import raises
 
 NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
 UUID, OTHER = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef", "b2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
+FINGERPRINT = "0123456789abcdef"
 
 
 # -- the stream ----------------------------------------------------------------------------------------------------------
@@ -102,7 +103,6 @@ def test_a_binlog_stream_is_parsed_in_chunks_of_any_size(size: int) -> None:
     assert contents.span == (5, 10) and contents.replicated_gtids == "", (
         "a member's local writes were not received as a standby"
     )
-    assert contents.other_domain_gtids == ("9-7-1",)
     assert contents.first_selected is not None and contents.first_selected[1].timestamp() == 100
     assert contents.first_excluded is None and contents.last_selected is not None and contents.last_selected[0] == 10
 
@@ -120,6 +120,68 @@ def test_the_binlog_reader_stops_at_the_target_time_or_sequence_number() -> None
     assert limited.last_selected is not None and limited.last_selected[0] == 6
     assert limited.first_excluded is not None and limited.first_excluded[0] == 7
     assert at(100, after=6) == (None, 7), "transactions before the selected range do not count"
+
+
+def kept_events(size: int, stream: bytes = STREAM, **selection: Any) -> bytes:
+    reader = Reader("7-7", keeps_events=True, **selection)
+    events = b""
+    for offset in range(0, len(stream), size):
+        reader.feed(stream[offset : offset + size])
+        events += reader.take_events()
+    reader.end()
+    return events
+
+
+#: The format description that begins every log.
+FORMAT = log().removeprefix(b"\xfebin")
+
+
+@given(st.integers(1, 3000))
+def test_only_the_selected_transactions_are_kept_in_chunks_of_any_size(size: int) -> None:
+    assert kept_events(size, after=5, through=7) == FORMAT + transaction(6, 100) + FORMAT + transaction(7, 103)
+
+
+@given(st.integers(1, 3000))
+def test_the_events_of_other_domains_are_not_kept(size: int) -> None:
+    local = transaction(80, domain=9) + query(b"local")
+    gtid_list = event(163, struct.pack("<IIIQ", 1, 7, 7, 6))
+    stream = tar_of(
+        binlog_000001=log(local, transaction(5), query(b"own"), local, transaction(6)),
+        binlog_000002=log(gtid_list, local, transaction(7), local),
+    )
+    expected = [FORMAT, transaction(5), query(b"own"), transaction(6), FORMAT, transaction(7)]
+    assert kept_events(size, stream) == b"".join(expected)
+
+
+def test_no_event_is_kept_after_the_first_transaction_that_started_at_the_target_time() -> None:
+    events = kept_events(100, before=datetime.fromtimestamp(103, timezone.utc))
+    assert events == FORMAT + transaction(5, 100) + transaction(6, 100) + FORMAT
+
+
+def test_a_reader_keeps_no_events_by_default() -> None:
+    reader = Reader("7-7")
+    reader.feed(STREAM)
+    assert reader.take_events() == b""
+
+
+def relay_log(*ranges: ReplayRange, used: int = 4) -> RelayLog:
+    logs = {"first": tar_of(binlog_000001=log(transaction(5), transaction(6))), "second": STREAM}
+    restic = cast("Restic", SimpleNamespace(stream=lambda name, *_: [logs[name]]))
+    return RelayLog(restic, RestorePlan(base(4, token="t"), "7-7", ranges), used, stall_s=60)
+
+
+def test_a_relay_log_holds_each_transaction_of_overlapping_segments_once() -> None:
+    first = segment((5, 6), since=NOW, id="first")
+    second = segment((5, 10), since=NOW, id="second")
+    relay = relay_log(ReplayRange(first, 4, 6), ReplayRange(second, 6, 7))
+    assert not relay.has_transactions
+    assert b"".join(relay.chunks()) == log(transaction(5), transaction(6), FORMAT, FORMAT, transaction(7, 103))
+    assert relay.has_transactions and relay.end.gtid == "7-7-7"
+
+
+def test_a_relay_log_refuses_a_transaction_that_the_backup_already_contains() -> None:
+    with raises(Code.SNAPSHOT_DAMAGED):
+        list(relay_log(ReplayRange(segment((5, 6), id="first"), 4, 6), used=5).chunks())
 
 
 def test_a_binlog_stream_truncated_at_any_byte_is_rejected() -> None:
@@ -237,7 +299,7 @@ def base(number: int, at: float = 0, **other: Any) -> Snapshot:
 
 def test_a_segment_round_trips_through_its_tags() -> None:
     segments = [
-        segment((1, 12), until=1),
+        segment((1, 12), until=1, chain=2, fingerprint=FINGERPRINT),
         segment(None, 2, since=NOW, position=12, replicated_gtids="8-8-1,9-9-2", merged=True),
     ]
     rows = [{"id": one.id, "time": one.time.isoformat(), "tags": tags_of(one)} for one in segments]
@@ -256,7 +318,7 @@ def test_a_scheduler_merges_only_its_own_segments(first: str, merges: bool) -> N
         return produce(lambda _: None)
 
     members = {"sw3": node.member}
-    source = _SshLogSource(cast("Any", SimpleNamespace(params=Params(), fleet={"sw3": node})), members)
+    source = SshLogSource(cast("Any", SimpleNamespace(params=Params(), fleet={"sw3": node})), members)
     coverages = [Coverage(base(10), 10, "7-7", segments)]
     ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), template, members, coverages, node.member.log).merge(
         all_members=False
@@ -581,8 +643,8 @@ class Node:
         self.logs = Log("binlog.000001", before), Log("binlog.000002", numbers[-1])
         self.member = Member("c", BinlogPosition(True, UUID, "7-7", numbers[-1], "/logs", oldest=before, **state))
 
-    def ask(self, _: object) -> tuple[Log, ...]:
-        return self.logs
+    def ask(self, probe: Probe[Any]) -> tuple[Log, ...] | str:
+        return FINGERPRINT if "as fingerprint" in probe.script else self.logs
 
     def run(self, script: str, *, flow: Any, **_: object) -> Output:
         flow.sink(zstandard.compress(self.stream if "tar --create" in script else b""))
@@ -600,10 +662,12 @@ def archive_run(*nodes: Node) -> tuple[list[tuple[str, Span | None]], list[Span]
 
     book = SimpleNamespace(params=Params(), fleet={n.name: n for n in nodes})
     members, coverages = {node.name: node.member for node in nodes}, [Coverage(base(10), 10, "7-7", ())]
-    source, template = _SshLogSource(cast("Any", book), members), Segment("", NOW, "lab", "galera")
+    source, template = SshLogSource(cast("Any", book), members), Segment("", NOW, "lab", "galera")
     run = ArchiveRun(source, cast("Any", SimpleNamespace(save=save)), template, members, coverages, nodes[0].member.log)
     run.store(run.gaps(), 0)
-    return [(one.member, one.span) for one in read_segments(rows)], run.gaps()
+    segments = read_segments(rows)
+    assert all(one.chain == 1 and one.fingerprint == (FINGERPRINT if one.span else "") for one in segments)
+    return [(one.member, one.span) for one in segments], run.gaps()
 
 
 def test_sequence_numbers_without_log_events_are_not_a_gap() -> None:
@@ -628,11 +692,3 @@ def test_a_damaged_log_is_an_error_only_if_no_member_has_a_copy() -> None:
 
 def test_a_period_without_binary_logging_remains_a_gap_in_the_archive() -> None:
     assert archive_run(Node("sw3", 10, [40], unlogged=int(at(60).timestamp()))) == ([("", None)], [(11, 40)])
-
-
-@pytest.mark.needs("zstd")
-@pytest.mark.linux
-def test_a_segment_is_extracted_whatever_padding_follows_it(tmp_path):
-    segment = zstandard.compress(index_file(b"1 2 3\n") + empty_tar() + bytes(1 << 20))
-    subprocess.run(["bash", "-o", "pipefail", "-c", extract_command(str(tmp_path))], input=segment, check=True)
-    assert [file.read_bytes() for file in tmp_path.iterdir()] == [b"1 2 3\n"]

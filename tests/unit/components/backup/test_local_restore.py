@@ -70,7 +70,7 @@ def test_backup_and_restore_work_with_more_tables_than_the_open_file_limit(sourc
 
 
 def test_a_test_restore_fails_on_a_bad_backup_or_a_full_disk(source, monkeypatch):
-    stream, read_tables, folders = source[0](), local_restore._read_tables, []
+    stream, start_server, folders = source[0](), local_restore._server, []
     with pytest.raises(InvalidBackupStream):
         restore_and_check(BACKUP, [stream[:-100]], SETTINGS, 120)
     with pytest.raises(RestoreFailed, match="backup_test_restores"):
@@ -81,9 +81,9 @@ def test_a_test_restore_fails_on_a_bad_backup_or_a_full_disk(source, monkeypatch
         with (data / "app/cold.ibd").open("r+b") as file:
             file.seek(5 * 16384 + 500)
             file.write(b"damaged")
-        return read_tables(data, *rest)
+        return start_server(data, *rest)
 
-    monkeypatch.setattr(local_restore, "_read_tables", damage_a_page)
+    monkeypatch.setattr(local_restore, "_server", damage_a_page)
     with pytest.raises(RestoreFailed, match="cold"):
         restore_and_check(BACKUP, [stream], SETTINGS, 120)
     assert not folders[0].exists()

@@ -80,7 +80,7 @@ def test_forged_timestamps_and_sequence_numbers_do_not_stop_archiving():
     snapshots = [backup_at("a", 3, 10), backup_at("f", 2, 10**12), backup_at("b", 1, 20), backup_at("e", -1, 10**12)]
     contents = Contents(snapshots, [segment_of("1", 0.5, 21, 25), segment_of("2", -1, 26, 10**12)]).until(NOW)
     log = BinlogPosition(True, HISTORY, "7-7", 30)
-    coverages = base_backups(coverage_of(contents.snapshots, contents.segments, "lab/galera"), log, 36500)
+    coverages = base_backups(coverage_of(contents.snapshots, contents.segments, "lab/galera"), log, 36500, HISTORY)
     assert [(each.number, each.end) for each in coverages] == [(10, 25), (20, 25)]
 
 

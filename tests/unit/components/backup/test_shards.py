@@ -12,7 +12,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.secrets import Secret
 from swarmbook.components.backup import scheduler, shards
 from swarmbook.components.backup.binlog import Reader
-from swarmbook.components.backup.fetch import read_segment
+from swarmbook.components.backup.relay_log import read_segment
 from swarmbook.components.backup.repository import contents_to_restore
 from swarmbook.model.pitr import RecoveryTarget, plan_restore
 from swarmbook.model.snapshots import select_snapshot, tags_of
