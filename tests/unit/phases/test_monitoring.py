@@ -73,6 +73,7 @@ def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> Non
 
 def test_each_alert_has_a_test_case_and_a_next_command() -> None:
     cases = "".join(file.read_text() for file in RULES.glob("*.yaml"))
+    own_delays = {"TestRestoreOverdue": "1d", "GaleraMemberDesynced": "1h", "ArchiveGap": "5m"}
     for rule in alerts(Params()):
         # These two alerts are tested in tests/unit/components/monitoring.
         if rule["alert"] in ("MetricMissing", "Silence"):
@@ -80,9 +81,7 @@ def test_each_alert_has_a_test_case_and_a_next_command() -> None:
         assert f"alertname: {rule['alert']}\n        exp_alerts" in cases, f"no case in which {rule['alert']} fires"
         assert re.search(r"\bswarmbook [a-z]+", rule["annotations"]["next"]), rule["alert"]
         assert rule["labels"]["severity"] in ("page", "ticket")
-        assert rule.get("for", "30s") == {"TestRestoreOverdue": "1d", "GaleraMemberDesynced": "1h"}.get(
-            rule["alert"], "30s"
-        )
+        assert rule.get("for", "30s") == own_delays.get(rule["alert"], "30s")
 
 
 def test_the_alert_thresholds_come_from_the_parameters() -> None:

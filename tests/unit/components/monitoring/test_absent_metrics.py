@@ -16,6 +16,8 @@ HEALTHY = {
     "swarmbook_endpoint_up": (['role="reader"'], "1"),
     "swarmbook_certificate_end_seconds": (['purpose="engine"', 'purpose="consul"', 'job="member"'], "100000000"),
     "swarmbook_archive_last_seconds": (['database="galera"'], "0+60"),
+    # promtool's clock starts in 1970, so a time long ago is negative.
+    "swarmbook_archive_last_gap_seconds": (['database="galera"'], "-86400"),
     **dict.fromkeys(
         "mysql_up mysql_global_status_wsrep_cluster_size swarmbook_member_primary swarmbook_member_writer "  # noqa: SIM905
         "swarmbook_consul_leader node_filesystem_avail_bytes node_filesystem_size_bytes".split(),
@@ -25,7 +27,7 @@ HEALTHY = {
 #: Metrics that a healthy cluster may lack. Each comes from the same source as a required metric, so an alert still
 #: fires if that source fails.
 OPTIONAL = re.compile(
-    r"swarmbook_member_(waiting_for|follows|standby_fenced|lagging|definition_differs|rows_uncompared|replica_.*|(stalled|peer_down)_seconds)|swarmbook_(backup_last_(taken|restoring|verified)|silence_(start|end))_seconds|alertmanager_.*"
+    r"swarmbook_member_(waiting_for|follows|standby_fenced|lagging|definition_differs|rows_uncompared|replica_.*|(stalled|peer_down)_seconds)|swarmbook_(backup_last_(taken|restoring|verified|failed_test)|archive_last_gap|silence_(start|end))_seconds|alertmanager_.*"
 )
 
 
