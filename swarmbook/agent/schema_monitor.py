@@ -76,7 +76,7 @@ class SchemaMonitor:
         self._last_change = -math.inf
         self._last_index_build = -math.inf
         self._verdicts: dict[str, Verdict] = {}
-        self._read_again: dict[str, set[str]] = {}  # by bucket
+        self._read_again: dict[str, set[tuple[str, Digest, Digest | None]]] = {}  # the known differences, by bucket
         self._differing_since: dict[str, float] = {}
         self._bucket_order = deque(BUCKETS)
         self.findings = Findings()
@@ -190,14 +190,19 @@ class SchemaMonitor:
                 return
 
     def _confirm(self, number: str, own: Bucket, others: Sequence[Bucket]) -> None:
-        """Read each object once more when it begins to differ, also on the members in the majority.
+        """Read an object once more for each new difference, also on the members in the majority.
 
         A definition can change while its file does not, as after an ALTER TABLE that fails because of a foreign key.
         """
-        names = {name for other in others for name, digest in own.objects.items() if other.objects.get(name) != digest}
-        if new := names - self._read_again.get(number, set()):
-            self._catalog.read_again(new)
-        self._read_again[number] = names
+        differences = {
+            (name, digest, other.objects.get(name))
+            for other in others
+            for name, digest in own.objects.items()
+            if other.objects.get(name) != digest
+        }
+        if new := differences - self._read_again.get(number, set()):
+            self._catalog.read_again({name for name, _, _ in new})
+        self._read_again[number] = differences
 
     def _fetch_buckets(self, addresses: Sequence[str], number: str) -> list[Bucket]:
         answers = peers.fetch(addresses, path=f"/schema/{number}").values()
