@@ -121,7 +121,9 @@ def test_a_test_restore_finds_rows_that_the_archive_lacks(lab):
     before = root(lab, "SELECT WSREP_LAST_SEEN_GTID()").split()[-1]
     root(lab, "DELETE FROM app.t WHERE what = 'not logged'")
     lab.book("archive").expect(0)
-    restore_copy(lab, "--to", "latest").refused(3, "swarmbook explain replay-failed", f"--to {before.rpartition('-')[0]}")
+    restore_copy(lab, "--to", "latest").refused(
+        3, "swarmbook explain replay-failed", f"--to {before.rpartition('-')[0]}"
+    )
     lab.book("backup", "--verify").expect(0)
     assert "FAILED" not in lab.book("status").expect(0).out
 

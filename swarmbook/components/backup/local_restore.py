@@ -35,6 +35,10 @@ class RestoreFailed(Exception):
     """The backup could not be restored and read."""
 
 
+class NoRoom(RestoreFailed):
+    """The disk is too full for a test restore, which says nothing about the backup."""
+
+
 @dataclass(frozen=True)
 class Replay:
     """The archived transactions to apply, and a member's digests after the last of them."""
@@ -79,7 +83,7 @@ def restore_and_check(
 def _require_free_space(folder: Path, size: int) -> None:
     disk = shutil.disk_usage(folder)
     if disk.free < (required := size + _MIN_FREE_FRACTION * disk.total):
-        raise RestoreFailed(
+        raise NoRoom(
             f"a test restore requires {required / 1e6:,.0f} MB free on Docker's disk, which has {disk.free / 1e6:,.0f} MB. "
             "Add space, or set backup_test_restores: false"
         )
@@ -163,6 +167,8 @@ def _background_process(command: Sequence[str]) -> Iterator[subprocess.Popen[byt
     ):
         try:
             yield process
+        except NoRoom:
+            raise
         except (RestoreFailed, BrokenPipeError) as error:
             log.seek(max(log.tell() - 600, 0))
             raise RestoreFailed(f"{error}; last output: {log.read().decode(errors='replace')}") from None

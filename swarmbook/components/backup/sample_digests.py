@@ -11,6 +11,7 @@ import secrets
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from swarmbook.base.errors import WorldError
 from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.components.galera.digest_sql import (
     DDL_COUNT,
@@ -88,8 +89,8 @@ class Sample:
     gtids: str = ""
 
     def number(self, log: BinlogPosition) -> int:
-        """Return the transaction up to which a test restore replays. ``log`` is the member's earlier position."""
-        return highest_seqno(self.gtids, log.domain) or log.number
+        """Return the transaction up to which a test restore replays."""
+        return highest_seqno(self.gtids, log.domain)
 
     def replicated_gtids(self, log: BinlogPosition) -> str:
         """Return the last GTIDs that the member had received as a standby."""
@@ -117,15 +118,18 @@ def _probe(client: Sequence[str], sql: str, seed: str) -> Probe[Sample]:
 
 def can_replay(backup: Snapshot, log: BinlogPosition) -> bool:
     """Tell whether binary logs can lead from a backup to a member's position."""
-    return log.on and backup.history == log.history and last_seqno_of(backup, log.source) is not None
+    return log.number > 0 and backup.history == log.history and last_seqno_of(backup, log.source) is not None
 
 
 def sample_member(ask: Callable[[Probe[Sample]], Sample], client: Sequence[str], log: BinlogPosition) -> Sample:
-    """Take a sample on a member that writes a binary log. It has no digests if their position stays unknown.
+    """Take a sample on a member that writes a binary log.
 
     Args:
         client: The command that starts the member's client.
         log: The member's position.
+
+    Raises:
+        WorldError: The position of the digests stays unknown.
     """
     seed = secrets.token_hex(8)
     digests = _DIGESTS_SQL.format(seed=seed, seconds=_MEMBER_TIMEOUT_S)
@@ -134,7 +138,12 @@ def sample_member(ask: Callable[[Probe[Sample]], Sample], client: Sequence[str],
         sample = ask(probe)
         if highest_seqno(sample.gtids, log.domain):
             return sample
-    return Sample(seed, {})
+    raise WorldError(
+        "the member gave no digests for the test restore",
+        wanted="a snapshot at a known transaction",
+        seen=f"a schema change or an error interrupted {_ATTEMPTS} attempts",
+        next="repeat the test when no schema changes are running: swarmbook backup PARAMS --maintain --verify",
+    )
 
 
 def restored_sample_probe(client: Sequence[str], seed: str, timeout_s: int) -> Probe[Sample]:

@@ -31,7 +31,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection_status
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
 from swarmbook.components.backup.chain import Chain, find_chain, with_fingerprint
-from swarmbook.components.backup.local_restore import Replay, RestoreFailed, restore_and_check
+from swarmbook.components.backup.local_restore import NoRoom, Replay, RestoreFailed, restore_and_check
 from swarmbook.components.backup.logs import (
     SCHEDULER_LOGIN,
     BinlogPosition,
@@ -359,6 +359,8 @@ class Scheduler:
             stream = self._restic.stream(backup.id, BACKUP_FILE, schedule.wait_s)
             try:
                 report = restore_and_check(backup, stream, schedule.settings, schedule.timeout_s, replay)
+            except NoRoom:
+                raise
             except (RestoreFailed, InvalidBackupStream, SwarmbookError) as error:
                 # The repository keeps the failure, because this process may restart. An outage is not a result.
                 if not isinstance(error, SwarmbookError) or error.code in FAILED_PROOFS:

@@ -230,8 +230,6 @@ def _replay_check(node: str, reached: ReplayPosition) -> Check:
 def _compare_with_sample(book: Book, host: Host, sample: Sample) -> Check:
     name = id_of("table checksums, compared with the member")
     expected = "the same for every table"
-    if not sample.gtids:
-        return Check(host.name, name, wanted=expected, seen="not compared: the member gave no digests", ok=True)
     timeout_s = book.params.backup_timeout
     client = ["docker", "exec", _SERVER_CONTAINER, "mariadb", *LOGIN]
     different = sample.differing(host.ask(restored_sample_probe(client, sample.seed, timeout_s), timeout_s=timeout_s))
