@@ -25,7 +25,9 @@ def disk(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def lab(disk, make_lab):
-    made = make_lab([NODE], mariadb_port=SQL, mariadb_binlog_days=1, backup_repository=str(disk / "repository"))
+    made = make_lab(
+        [NODE], swarm_managers=1, mariadb_port=SQL, mariadb_binlog_days=1, backup_repository=str(disk / "repository")
+    )
     made.ensure_built()
     ask(made, NODE, "CREATE TABLE t (id UUID PRIMARY KEY DEFAULT UUID(), what TEXT)")
     made.book("backup").expect(0)

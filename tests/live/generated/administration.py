@@ -15,7 +15,9 @@ _PARTS = {
         "SELECT ON *.*", "PROCESS, RELOAD ON *.*", f"ALL ON {DATABASE}.*", "SELECT, UPDATE ON t", "SELECT (id) ON t",
         "EXECUTE ON PROCEDURE p", "EXECUTE ON FUNCTION f", "SHOW VIEW ON v",
     ],
-    "definer": ["", "DEFINER = <user>", "DEFINER = <role>", "DEFINER = CURRENT_USER"],
+    # `verify` rejects a definer that is missing, and a routine of root.
+    "owner": ["DEFINER = gen_kept_user", "DEFINER = gen_kept_role"],
+    "definer": ["", "<owner>", "DEFINER = CURRENT_USER"],
     "statement": [
         *["CREATE USER <user> <login>"] * 3, "CREATE OR REPLACE USER <user> <login>", "CREATE USER <user>, <user>",
         "ALTER USER <user> <login>", "SET PASSWORD FOR <user> = PASSWORD('fourth')", "RENAME USER <user> TO <user>",
@@ -29,8 +31,8 @@ _PARTS = {
         "CREATE TABLE t (id INT PRIMARY KEY AUTO_INCREMENT, n INT)", *["INSERT INTO t (n) VALUES (RAND() * 99)"] * 3,
         "DROP TABLE t, missing", "TRUNCATE t", "ANALYZE TABLE t", "OPTIMIZE TABLE t",
         "CREATE OR REPLACE <definer> VIEW v AS SELECT * FROM t", "DROP VIEW v, missing",
-        "CREATE OR REPLACE <definer> PROCEDURE p() INSERT INTO t (n) VALUES (1)", "DROP PROCEDURE p",
-        "CREATE OR REPLACE <definer> FUNCTION f() RETURNS INT RETURN 1", "DROP FUNCTION f",
+        "CREATE OR REPLACE <owner> PROCEDURE p() INSERT INTO t (n) VALUES (1)", "DROP PROCEDURE p",
+        "CREATE OR REPLACE <owner> FUNCTION f() RETURNS INT RETURN 1", "DROP FUNCTION f",
         "CREATE OR REPLACE <definer> TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.n = NEW.n + 1",
         "CREATE OR REPLACE <definer> EVENT e ON SCHEDULE AT '2037-01-01' DO DO 1", "ALTER <definer> EVENT e COMMENT 'é'",
         "CREATE OR REPLACE SEQUENCE q NOCACHE", "DO NEXTVAL(q)",
@@ -48,6 +50,8 @@ def administer(server, rng, count):
     """Run ``count`` statements as root, and return the number that succeeded."""
     server.rows(f"CREATE DATABASE IF NOT EXISTS {DATABASE}")
     server.rows(f"USE {DATABASE}")
+    server.rows("CREATE USER IF NOT EXISTS gen_kept_user")
+    server.rows("CREATE ROLE IF NOT EXISTS gen_kept_role")
     return sum(not server.error_of(_expand(rng, "<statement>")) for _ in range(count))
 
 
