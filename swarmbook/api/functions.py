@@ -97,8 +97,8 @@ def plan(
     params, only = load_target(params, only)
     if command not in selection.COMMAND_NOTEBOOKS:
         raise UsageError(f"{command} cannot be planned", next=f"choose one of {', '.join(selection.COMMAND_NOTEBOOKS)}")
-    if command == "run" and any(option is not None for option in (first, last, only)):
-        numbers = selection.selected_notebooks(params, first, last, only)
+    if command == "run" and (params.without or any(option is not None for option in (first, last, only))):
+        numbers = selection.adapt_to_skipped_nodes(selection.selected_notebooks(params, first, last, only), params)
     else:
         params, numbers = selection.for_command(command, params)
     params = settle_params(params, numbers)

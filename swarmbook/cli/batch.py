@@ -179,6 +179,9 @@ def _run_clusters(
         finished = {
             outcome.cluster: outcome for outcome in run_jobs(started, jobs, lambda line: say(line, err=as_json))
         }
+    for name, outcome in finished.items():
+        for warning in (line for line in outcome.stderr.splitlines() if line.startswith("warning: ")):
+            say(f"{name}: {warning}", err=True)
     _print_results_and_exit(
         [{**finished, **refused}[name] for name in clusters],
         {name: path for name, (path, _) in clusters.items()},

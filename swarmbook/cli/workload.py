@@ -13,6 +13,7 @@ import click
 
 from swarmbook.api.preflight import register_secrets
 from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
+from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
 
 if TYPE_CHECKING:
@@ -48,9 +49,11 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     """
     from swarmbook.components.workload.folder import workload_lock
     from swarmbook.components.workload.run import drop_tables, figures_table, run_workload, verify_journals
+    from swarmbook.diagnosis.node_selection import select_nodes
 
     require_machines(params, "use")
     register_secrets(params)
+    params = select_nodes(params, [PhaseId.WORKLOAD])
     with open_book(params) as book, workload_lock(book.cluster.name):
         with _progress() as report_progress:
             ran = run_workload(book, seconds or params.use_seconds, report_progress, stoppable=True)

@@ -377,7 +377,9 @@ def _require_skipped_members_gone(book: Book, members: list[str]) -> None:
     """Refuse to skip a member that is still in the cluster. It would keep serving after the others have left."""
     if not book.params.without:
         return
-    probed = book.fleet.each(lambda host: host.ask(member_probe(book.params, host.name), quiet=True), members)
+    probed = book.fleet.each(
+        lambda host: host.ask(member_probe(book.params, host.name, port=False), quiet=True), members
+    )
     sizes = [member.wsrep.size for member in probed.values() if member.wsrep]
     if max(sizes, default=0) > sum(member.running for member in probed.values()):
         skipped = ", ".join(book.params.without)
