@@ -79,16 +79,16 @@ def write_client_files(lab: Lab) -> None:
     write_private(lab.home / "sysbench.cnf", "".join(f"{key}={value}\n" for key, value in options.items()))
 
 
-def sysbench(folder: Path, rows: int, verb: str, *options: str) -> str:
-    """Run a command of oltp_read_write with the options in ``folder``, and return its output."""
+def sysbench(folder: Path, rows: int, verb: str, *options: str, workload: str = "oltp_read_write") -> str:
+    """Run a command of a workload with the options in ``folder``, and return its output."""
     # Uniform access reads all of the data. With the default distribution, the hot rows would fit a small buffer pool.
     command = [
         "sysbench", "--config-file=sysbench.cnf", f"--tables={_TABLES}", f"--table-size={rows}", "--rand-type=uniform",
-        *options, "oltp_read_write", verb,
+        *options, workload, verb,
     ]  # fmt: skip
     result = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=3600, check=False)
     if result.returncode:
-        raise Failed(f"sysbench oltp_read_write {verb}", result.returncode, result.stdout + result.stderr)
+        raise Failed(f"sysbench {workload} {verb}", result.returncode, result.stdout + result.stderr)
     return result.stdout
 
 

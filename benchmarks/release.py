@@ -1,0 +1,125 @@
+"""Compare this checkout with a released commit: write-only throughput, a backup, and the replay of an archive.
+
+Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only writes backup replay]
+
+Each side builds its own lab of three nodes. Both labs keep running, and the measurements alternate between them.
+The replay time is the time of `restore --only` to the last commit, minus that of the same restore without a target.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import secrets
+import signal
+import statistics
+import subprocess
+import tempfile
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+import yaml
+
+from benchmarks.backup import insert_rows
+from benchmarks.operate import parse_transaction_rate
+from benchmarks.outage import open_lab
+from benchmarks.sizing import sysbench, write_client_files
+from tools.lab import ROOT, Lab, columns, interrupt, new_lab
+
+_ROWS = 10_000
+_BACKUP_GB = 0.3
+_PARAMS = {
+    "with_endpoint": True,
+    "endpoint_writer_port": 3307,
+    "mariadb_binlog_days": 1,
+    "mariadb_sizing": "auto",
+    "mariadb_password_plugin": "mysql_native_password",
+}
+_PARTS = ("writes", "replay", "backup")
+
+
+def _update_params(lab: Lab, **changes: object) -> None:
+    lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | changes), "utf-8")
+
+
+def _build(lab: Lab) -> None:
+    _update_params(lab, **_PARAMS)
+    lab.run()
+    with open_lab(lab):
+        write_client_files(lab)
+    sysbench(lab.home, _ROWS, "prepare")
+
+
+def _measure_writes(lab: Lab) -> float:
+    output = sysbench(lab.home, _ROWS, "run", "--threads=8", "--time=10", workload="oltp_write_only")
+    return parse_transaction_rate(output)
+
+
+def _measure_backup(lab: Lab) -> float:
+    # Use a new repository, so that restic cannot skip the data of an earlier round.
+    _update_params(lab, backup_repository=str(lab.home / secrets.token_hex(4)))
+    return lab.command("backup")
+
+
+def _archive_transactions(lab: Lab, count: int) -> str:
+    """Take a backup, commit and archive the transactions, and return the GTID of the last one."""
+    lab.command("sql", "CREATE TABLE small (id INT PRIMARY KEY)")
+    lab.command("backup")
+    sysbench(lab.home, _ROWS, "run", "--threads=16", "--time=0", f"--events={count}", workload="oltp_insert")
+    with open_lab(lab) as (book, _):
+        gtid = str(book.sql("SELECT WSREP_LAST_SEEN_GTID()").iloc[0, 0])
+    lab.command("archive")
+    return gtid
+
+
+def _measure_replay(lab: Lab, gtid: str) -> float:
+    def restore(*options: str) -> float:
+        return lab.command("restore", "--only", "app.small", "--into", f"copy_{secrets.token_hex(4)}", *options)
+
+    return restore("--to", gtid) - restore()
+
+
+def _compare(title: str, labs: Sequence[Lab], repeat: int, measure: Callable[[Lab], float]) -> list[str]:
+    """Measure both labs in alternating order, and return a row with their medians, ranges and ratio."""
+    values: dict[Lab, list[float]] = {lab: [] for lab in labs}
+    for turn in range(repeat):
+        for lab in reversed(labs) if turn % 2 else labs:
+            values[lab].append(measure(lab))
+    current, released = (statistics.median(values[lab]) for lab in labs)
+    cells = [f"{statistics.median(series):.1f} ({min(series):.1f} to {max(series):.1f})" for series in values.values()]
+    return [title, *cells, f"{current / released:.2f}"]
+
+
+def main() -> None:
+    """Print the medians, their ranges and their ratios."""
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.release", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("commit", help="the released commit")
+    parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds (default: 3)")
+    parser.add_argument("--transactions", type=int, default=100_000, metavar="N", help="to replay (default: 100000)")
+    parser.add_argument("--only", nargs="+", choices=_PARTS, default=_PARTS)
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, interrupt)
+    rows = [["", "this checkout", options.commit, "ratio"]]
+    with contextlib.ExitStack() as stack:
+        source = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        archive = subprocess.check_output(["git", "archive", options.commit], cwd=ROOT)
+        subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+        labs = [stack.enter_context(new_lab(3, folder)) for folder in (ROOT, source)]
+        for lab in labs:
+            _build(lab)
+        if "writes" in options.only:
+            # These rounds are short and vary most.
+            rows.append(_compare("write-only transactions per second", labs, 3 * options.repeat, _measure_writes))
+        if "replay" in options.only:
+            gtids = {lab: _archive_transactions(lab, options.transactions) for lab in labs}
+            rows.append(_compare("replay, seconds", labs, options.repeat, lambda lab: _measure_replay(lab, gtids[lab])))
+        if "backup" in options.only:
+            for lab in labs:
+                with open_lab(lab) as (book, machines):
+                    insert_rows(book, machines, _BACKUP_GB)
+            rows.append(_compare("backup, seconds", labs, options.repeat, _measure_backup))
+    print(columns(rows))
+
+
+if __name__ == "__main__":
+    main()
