@@ -25,12 +25,15 @@ _UNKNOWN_STATUS = "SLAVESIDE_DISABLED"
 _quote_identifier = "CONCAT('`', REPLACE({}, '`', '``'), '`')".format
 _DEFINER_HOST = "SUBSTRING_INDEX(definer, '@', -1)"
 _DEFINER_USER = f"LEFT(definer, CHAR_LENGTH(definer) - CHAR_LENGTH({_DEFINER_HOST}) - 1)"
-#: ALTER EVENT overwrites the definer, the modification time and the character set with those of the session.
+#: ALTER EVENT overwrites the definer, the modification time and the character set with those of the session, and the
+#: event's database collation with the database's current one.
 _RESTORE_SQL = (
     "SELECT CONCAT('ALTER DEFINER = ', {user}, IF({host} = '', '', CONCAT('@', {quoted_host})), ' EVENT ', {db}, '.', {name}, ' {verb}'), "
-    "character_set_client, collation_connection INTO @statement, @charset, @collation FROM mysql.event WHERE {where}; "
+    "character_set_client, collation_connection, db_collation INTO @statement, @charset, @collation, @db_collation "
+    "FROM mysql.event WHERE {where}; "
     "SET timestamp = {modified}, character_set_client = @charset, collation_connection = @collation; "
-    "EXECUTE IMMEDIATE @statement; SET timestamp = DEFAULT, @statement = 'DO 0', NAMES utf8mb4;"
+    "EXECUTE IMMEDIATE @statement; UPDATE mysql.event SET db_collation = @db_collation WHERE {where}; "
+    "SET timestamp = DEFAULT, @statement = 'DO 0', NAMES utf8mb4;"
 )
 
 
