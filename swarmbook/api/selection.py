@@ -70,6 +70,9 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
     # `rebuild` skips notebook 02 when it builds the cluster again, so the teardown must keep that notebook's packages.
     if command == "rebuild":
         params = params.model_copy(update={"undo_packages": "never"})
+    # A restore must succeed even if the repository is full or read-only.
+    if command == "restore" and params.with_backups:
+        params = params.model_copy(update={"backup_required": False})
     numbers = with_services(COMMAND_NOTEBOOKS[command], params)
     return params, adapt_to_skipped_nodes(numbers, params) if command == "restore" else numbers
 

@@ -51,10 +51,12 @@ def switch_writer(params: Params, node: str, as_json: bool) -> None:
     The writer is the one member that accepts writes. The current writer finishes any commits in progress, rolls back
     other transactions and closes its sessions. Applications must reconnect and retry the failed transactions.
     """
+    from swarmbook.book.lease import lock_nodes
     from swarmbook.components.endpoint.switch import switch_writer as switch
 
     require_machines(params, "switch-writer")
-    with open_book_on_responding_nodes(params) as book, book.cluster.lock("switch-writer"):
+    purpose = "switch-writer"
+    with open_book_on_responding_nodes(params) as book, book.cluster.lock(purpose), lock_nodes(book, purpose):
         result = switch(book, node)
     if as_json:
         say(json.dumps({"before": result.before, "after": result.after, "seconds": round(result.seconds, 3)}))

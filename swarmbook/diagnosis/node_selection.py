@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from swarmbook.base.errors import HostUnreachable
+from swarmbook.base.terminal import say
 from swarmbook.base.text import join_with_verb
 from swarmbook.book.book import Book
 from swarmbook.book.missing_nodes import announce_skipped, missing_minority
@@ -18,6 +19,7 @@ _REFUSALS = {
     PhaseId.DRILL: "another fault could cost the quorum",
     PhaseId.SCALE: "changing the membership could cost the quorum",
 }
+_NEED_NO_MANAGER = {PhaseId.BACKUP, PhaseId.RESTORE_COPY, PhaseId.ALTER, PhaseId.MIGRATE}
 
 
 def select_nodes(params: Params, numbers: Sequence[str]) -> Params:
@@ -26,6 +28,8 @@ def select_nodes(params: Params, numbers: Sequence[str]) -> Params:
     Raises:
         HostUnreachable: A node is missing, and it is not safe to run the notebooks without it.
     """
+    if len(params.without) >= len(set(params.nodes) - set(params.without)):
+        say("warning: half of the nodes or more are skipped, so the lock cannot exclude a second operator", err=True)
     refusal = _refusal(numbers)
     consequence = _consequence(params, numbers)
     skips = all(number in PHASES and PHASES[number].skips_missing_nodes for number in numbers)
@@ -40,7 +44,7 @@ def select_nodes(params: Params, numbers: Sequence[str]) -> Params:
         return params
     if not (refusal or consequence):
         announce_skipped(missing)
-        return without_nodes(params, missing)
+        return without_nodes(params, missing, needs_manager=not set(numbers) <= _NEED_NO_MANAGER)
     repair = f"start the machine, or replace it: swarmbook replace PARAMS {' '.join(missing)}"
     options = " ".join(f"--without {name}" for name in [*params.without, *missing])
     raise HostUnreachable(

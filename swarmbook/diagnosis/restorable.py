@@ -59,12 +59,14 @@ def describe_restorable(times: Mapping[str, int]) -> str:
     point = latest(BackupMetric.RESTORABLE, BackupMetric.TAKEN, BackupMetric.SCHEDULED)
     if not point:
         return ""
-    proven = latest(BackupMetric.VERIFIED)
+    passed = latest(BackupMetric.VERIFIED, BackupMetric.PROVEN)
+    proven = latest(BackupMetric.PROVEN)
     failed = latest(BackupMetric.FAILED_TEST)
-    if failed > proven:
+    if failed > passed:
         proof = f"the test restore at {formatted(failed)} FAILED"
-    elif proven:
+    # A test before a restore or a rollback proves only the discarded history.
+    elif proven and proven >= latest(BackupMetric.NEW_HISTORY):
         proof = f"last proven by a test restore at {formatted(proven)}"
     else:
-        proof = "not proven by a test restore yet"
+        proof = "not proven by a test restore that compared rows"
     return f"Latest restorable point: {formatted(point)}; {proof}"

@@ -142,7 +142,9 @@ class Obstacle(str, Enum):
     UNRECORDED = "no member recorded the cluster's position at that second"
     CLOCKS = "the members recorded different positions for that second; their clocks may have differed"
     STANDBY = "the cluster received transactions as a standby after the preceding backup, and they cannot be replayed"
-    MISDATED = "the latest backup is dated after archived commits that it lacks; a clock may have been wrong"
+    MISDATED = (
+        "the dates of the latest backup and of archived commits that it lacks disagree; a clock may have been wrong"
+    )
     AMBIGUOUS = (
         "the GTID is not archived in the latest history, but an earlier history has a transaction with that GTID"
     )
@@ -288,6 +290,11 @@ def end_of_archive(snapshots: Sequence[Snapshot], segments: Sequence[Segment], o
         return Refusal(Obstacle.STANDBY, coverage.latest)
     own = (segment for segment in segments if (segment.owner, segment.timeline) == (owner, coverage.base.timeline))
     if any(segment.position > coverage.end for segment in own):
+        return Refusal(Obstacle.MISDATED, coverage.latest)
+    # Only dates order the histories of different UUIDs, so the last upload must agree with the last backup.
+    last_upload = max([coverage.base.time, *(segment.time for segment in coverage.segments)])
+    others = (segment for segment in segments if segment.owner == owner and segment.history != coverage.base.history)
+    if any(segment.span and segment.time > last_upload for segment in others):
         return Refusal(Obstacle.MISDATED, coverage.latest)
     return coverage.latest
 

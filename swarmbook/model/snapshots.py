@@ -12,6 +12,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
+from itertools import pairwise
 from typing import Any
 
 from swarmbook.base.sanitize import sanitize_text
@@ -222,7 +223,7 @@ def _parse_time(text: str) -> datetime:
 
 
 def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
-    """Reorder backups that are sorted by time, so that those of each history are sorted by position.
+    """Reorder backups that are sorted by time, so that those of each cluster UUID are sorted by chain and position.
 
     The two orders differ if a clock was wrong. Backups of version 0.1.0 keep their places, because that version could
     reuse positions.
@@ -230,13 +231,28 @@ def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     places: dict[tuple[str, str], list[int]] = {}
     for place, backup in enumerate(snapshots):
         if backup.token and re.fullmatch(r"[^:]+:[0-9]+", backup.position):
-            places.setdefault((backup.owner, backup.timeline), []).append(place)
+            places.setdefault((backup.owner, backup.history), []).append(place)
+
+    def position_at(place: int) -> tuple[int, int]:
+        backup = snapshots[place]
+        return max(backup.chain, 1), int(backup.position.partition(":")[2])
+
     ordered = list(snapshots)
     for by_time in places.values():
-        by_position = sorted(by_time, key=lambda place: int(snapshots[place].position.partition(":")[2]))
+        by_position = sorted(by_time, key=position_at)
         for new_place, old_place in zip(by_time, by_position):
             ordered[new_place] = snapshots[old_place]
     return ordered
+
+
+def history_start(backups: Sequence[Snapshot]) -> datetime | None:
+    """Return the time of the first backup since the last restore or rollback; None if all backups are of one timeline.
+
+    Args:
+        backups: The complete backups of one owner, oldest first.
+    """
+    starts = [later.time for earlier, later in pairwise(backups) if earlier.timeline != later.timeline]
+    return starts[-1] if starts else None
 
 
 def select_snapshot(snapshots: Sequence[Snapshot], wanted: str, owner: str) -> Snapshot | None:

@@ -24,6 +24,7 @@ STEP_MIME = "application/vnd.swarmbook.step+json"
 UNCALLED_MIME = "application/vnd.swarmbook.uncalled+json"
 FORMAT = Format("the step", 2)
 _MAX_COMMAND_LENGTH = 600
+_WARNING_PREFIX = "WARNING: "
 
 
 @dataclass(frozen=True)
@@ -142,6 +143,8 @@ def check_warning(checks: Iterable[Check]) -> str:
     for check in checks:
         if check.code in (Code.FALLBACK_USED, Code.ENGINE_LOSES_NAMES):
             return f"{check.name}: {check.seen}; see swarmbook explain {check.code}"
+        if check.name.startswith(_WARNING_PREFIX):
+            return f"{check.name.removeprefix(_WARNING_PREFIX)}: {check.seen}"
     return ""
 
 

@@ -463,6 +463,9 @@ class Params(BaseModel):
     )
     backup_hours: int = _param(24, "11 24 26", "hours between scheduled backups", ge=1, le=168)
     backup_test_restores: bool = _param(True, "11", "let the backup schedulers run a test restore every week")
+    backup_required: bool = _param(
+        True, "11", "fail if the backup schedulers cannot store a backup; swarmbook restore turns this off, and warns"
+    )
     archive_seconds: int = _param(60, "11", "seconds between scheduled uploads of binary logs", ge=5, le=120)
     backup_days: int = _param(
         30,

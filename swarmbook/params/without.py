@@ -9,7 +9,7 @@ from swarmbook.base.text import join_with_verb
 from swarmbook.params.schema import Params
 
 
-def without_nodes(params: Params, names: Iterable[str]) -> Params:
+def without_nodes(params: Params, names: Iterable[str], *, needs_manager: bool = True) -> Params:
     """Return the parameters without the named nodes. The remaining nodes keep their roles.
 
     Example:
@@ -17,7 +17,7 @@ def without_nodes(params: Params, names: Iterable[str]) -> Params:
         ['sw2', 'sw3']
 
     Raises:
-        UsageError: A name is not in the cluster, or no manager or no member would remain.
+        UsageError: A name is not in the cluster, or no member would remain, or no manager although one is needed.
     """
     skipped = list(dict.fromkeys(names))
     if unknown := [name for name in skipped if name not in params.nodes]:
@@ -29,11 +29,11 @@ def without_nodes(params: Params, names: Iterable[str]) -> Params:
         )
     managers = [name for name in params.managers() if name not in skipped]
     members = [name for name in params.members() if name not in skipped]
-    if not managers or not members:
+    if not members or (needs_manager and not managers):
         raise UsageError(
-            f"no {'member' if managers else 'manager'} would be left",
+            f"no {'manager' if members else 'member'} would be left",
             where=f"--without {' --without '.join(skipped)}",
-            wanted=f"one of {', '.join(params.members() if managers else params.managers())}",
+            wanted=f"one of {', '.join(params.managers() if members else params.members())}",
             next="skip fewer nodes",
         )
     return params.model_copy(

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import OutOfOrder, UsageError
+from swarmbook.base.errors import OutOfOrder, UsageError, WaitTimeout
 from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -213,6 +213,14 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         return [Change("cluster", Action.AWAIT_BACKUPS)] if _pending_reason(wanted.params, seen.reports) else []
 
     def wait(self, book: Book) -> None:
+        try:
+            self._wait_for_backup(book)
+        except (OutOfOrder, WaitTimeout):
+            # Otherwise `verify` warns.
+            if book.params.backup_required:
+                raise
+
+    def _wait_for_backup(self, book: Book) -> None:
         """Wait until every scheduler works, and then for the first backup, which may take much longer."""
         params = book.params
         name = backup_stack(book.params)
@@ -246,6 +254,9 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         )
 
     def verify(self, wanted: _DesiredState, seen: _CurrentState) -> list[Check]:
+        if not wanted.params.backup_required and (reason := _pending_reason(wanted.params, seen.reports)):
+            actual = f"{reason}; repair the repository, then: swarmbook run PARAMS --only 11"
+            return [Check("cluster", "WARNING: scheduled backups do not work", wanted="a backup", seen=actual, ok=True)]
         rows = []
         for node, report in seen.reports.items():
             rows.append(equal(node, "scheduler error", "none", report.error or "none"))

@@ -171,3 +171,10 @@ def test_a_backup_with_a_wrong_date_hides_no_later_commit(lab, tmp_path):
     write(lab, "dated today", 8)
     lab.book("archive").expect(0)
     assert_latest_is_live(lab)
+
+
+def test_a_replay_works_with_the_operators_sql_mode(lab):
+    lab.params["mariadb_settings"] = ["sql_mode=ORACLE,EMPTY_STRING_IS_NULL"]
+    write(lab, "oracle", 1)
+    lab.book("archive").expect(0)
+    assert_latest_is_live(lab)

@@ -6,7 +6,10 @@ import subprocess
 import click
 import pytest
 
+from swarmbook.book.book import Book
 from swarmbook.cli import main
+from swarmbook.params import load_params
+from swarmbook.ssh.lease import Lease
 
 from .conftest import Running, program, until
 
@@ -219,6 +222,26 @@ def test_a_command_with_one_node_off(outage, command):
     getattr(outage, TRIALS[command])()
 
 
+def test_an_operator_with_another_majority_holds_the_lock(outage):
+    """The other operator's majority consists of the missing node and one other node."""
+    lab = outage.lab
+    params = load_params(lab.home / lab.file())
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("SWARMBOOK_HOME", str(lab.home))
+        with Book("", params) as book:
+            lease = Lease(book.fleet[outage.others[-1]], lab.name, "another operator", "elsewhere")
+            try:
+                assert lease.holder is None
+                for command in (
+                    ["backup"],
+                    ["alter", "ALTER TABLE t ADD locked INT"],
+                    ["switch-writer", outage.others[0]],
+                ):
+                    lab.book(*command).refused(3, "another operator")
+            finally:
+                lease.release()
+
+
 def test_the_returning_node_sets_its_old_data_aside(outage):
     """The last trial has restored the cluster without the node."""
     lab = outage.lab
@@ -244,3 +267,18 @@ def test_a_missing_node_can_be_replaced_or_left_behind(lab):
     outage.is_recorded("destroy", "--yes", *outage.without)
     lab.book("cancel", "--yes").expect(0)
     assert lab.leftovers() == []
+
+
+def test_a_table_is_changed_and_restored_while_the_only_manager_is_off(make_lab):
+    lab = make_lab(NODES, swarm_managers=1, mariadb_binlog_days=1)
+    lab.ensure_built()
+    lab.book("sql", "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1)").expect(0)
+    lab.docker.api.kill(lab.machine("o1").container)
+    until(lambda: lab.book("sql", "UPDATE t SET id = 2").code == 0, pause=1)
+    outage = Outage(lab, "o1")
+    outage.try_backup()
+    outage.try_alter()
+    outage.try_migrate()
+    outage.works("archive")
+    outage.is_recorded("restore", "--only", "app.t", "--into", "copy", "--to", "latest")
+    assert outage.value("SELECT id FROM copy.t") == "2"

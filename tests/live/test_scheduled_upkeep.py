@@ -178,6 +178,21 @@ scheduler = Scheduler(schedule, login, password)
 scheduler._test_restore([each for each in scheduler._restic.contents().snapshots if each.complete][-1])
 """
     lab.machine("u2").sh(f"docker exec $(docker ps -q --filter name=galera_backup_u2) python3 -c '{program}'")
-    assert repository(lab).contents().test_restore_times
-    published = "grep -q swarmbook_backup_last_verified_seconds /etc/swarmbook/metrics-*/schedule.prom"
+    assert repository(lab).contents().proof_times
+    published = "grep -q swarmbook_backup_last_proven_seconds /etc/swarmbook/metrics-*/archive.prom"
     until(lambda: lab.machine("u2").try_sh(published)[0] == 0, pause=2)
+
+
+def test_a_full_restore_works_from_a_read_only_repository(lab, outside):
+    lab.ensure_built()
+    insert(lab)
+    rows = ask(lab, "u2", "SELECT id FROM kept", at=WRITER)
+    archived(lab)
+    disk = outside.folder / "repository"
+    until(lambda: subprocess.run(["mount", "-o", "remount,ro", disk], check=False).returncode == 0)
+    try:
+        lab.book("restore", "--to", "latest", "--yes").expect(0, "warning", "--only 11")
+    finally:
+        subprocess.run(["mount", "-o", "remount,rw", disk], check=True)
+    assert ask(lab, "u2", "SELECT id FROM kept", at=WRITER) == rows
+    until(lambda: lab.book("run", "--only", "11").code == 0, timeout=600)

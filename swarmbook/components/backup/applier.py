@@ -21,7 +21,8 @@ _FILTERS = ("do_db", "ignore_db", "rewrite_db", "do_table", "ignore_table", "wil
 _IS_APPLYING = """EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
   WHERE USER = 'system user' AND IFNULL(STATE, '') NOT LIKE '%has read all relay log%')"""
 # The data keeps the replication position that the backup had, which a standby needs.
-_APPLY_SQL = f"""SET @position = @@gtid_slave_pos//
+_APPLY_SQL = f"""SET SESSION sql_mode = 0//
+SET @position = @@gtid_slave_pos//
 SET GLOBAL gtid_slave_pos = ''//
 SET GLOBAL {", ".join(f"replicate_{name} = ''" for name in _FILTERS)}//
 CHANGE MASTER TO MASTER_HOST = 'none', MASTER_USE_GTID = no, RELAY_LOG_FILE = '{RELAY_LOG}', RELAY_LOG_POS = 4//

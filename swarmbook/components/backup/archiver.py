@@ -75,6 +75,12 @@ def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int, 
     return [each for each in own if each.base.time >= _now() - timedelta(days=days)] or own[-1:]
 
 
+def record_rollback(restic: Restic, template: Segment, log: BinlogPosition, chain: int) -> None:
+    """Begin a chain with an empty segment, because a rollback may be undetectable once the cluster has committed more."""
+    segment = replace(template, history=log.history, source=log.source, chain=chain)
+    restic.save(segment.cluster, tags_of(segment), SEGMENT_FILE, lambda write: write(empty_tar()))
+
+
 @dataclass
 class ArchiveRun:
     """One run of the archiver, which copies new binary logs to the repository.

@@ -12,12 +12,14 @@ from typing import Any
 
 from swarmbook.components.backup.logs import BinlogPosition, Member, binlogs_probe, fingerprint_probe
 from swarmbook.components.backup.restic import Contents
-from swarmbook.model.archive import last_seqno_of
+from swarmbook.model.archive import last_seqno_of, missing_spans
 from swarmbook.model.snapshots import Snapshot, timeline_of
 from swarmbook.ssh.probe import Probe
 
 #: Runs a probe against the member on a node.
 Ask = Callable[[str, Probe[Any]], Any]
+#: Only the latest gaps are examined, because each costs a request in every round of a scheduler.
+_MAX_GAPS = 3
 
 
 @dataclass(frozen=True)
@@ -47,30 +49,42 @@ class Head:
     Args:
         last: The highest transaction number in its backups and segments.
         fingerprinted: The highest number with a fingerprint, or 0.
+        before_gaps: The numbers and fingerprints of the transactions after which the archive has a gap. A member whose
+            logs begin after a rollback cannot notice that rollback, and its first upload leaves such a gap.
     """
 
     chain: int
     last: int
     fingerprinted: int
     fingerprint: str
+    before_gaps: tuple[tuple[int, str], ...] = ()
 
 
 def head_of(contents: Contents, owner: str, log: BinlogPosition) -> Head:
     """Return the end of the latest chain that has the cluster's UUID."""
-    cluster = (owner, log.history, log.source)
-    entries = [
-        (max(segment.chain, 1), segment.span[1], segment.fingerprint)
+    segments = [
+        segment
         for segment in contents.segments
-        if segment.span and (segment.owner, segment.history, segment.source) == cluster
+        if (segment.owner, segment.history, segment.source) == (owner, log.history, log.source)
+    ]
+    entries = [
+        (max(segment.chain, 1), segment.span[1] if segment.span else 0, segment.fingerprint) for segment in segments
     ]
     entries += [
         (max(backup.chain, 1), last_seqno_of(backup, log.source) or 0, backup.fingerprint)
         for backup in contents.snapshots
-        if backup.complete and (backup.owner, backup.history) == cluster[:2]
+        if backup.complete and (backup.owner, backup.history) == (owner, log.history)
     ]
     chain, last, _ = max(entries, default=(1, 0, ""))
-    fingerprints = [(number, fingerprint) for own, number, fingerprint in entries if own == chain and fingerprint]
-    return Head(chain, last, *max(fingerprints, default=(0, "")))
+    fingerprints = {number: fingerprint for own, number, fingerprint in entries if own == chain and fingerprint}
+    fingerprinted = max(fingerprints, default=0)
+    gaps = missing_spans((segment for segment in segments if max(segment.chain, 1) == chain), 0, fingerprinted)
+    before_gaps = [
+        (number, fingerprint)
+        for number, fingerprint in sorted(fingerprints.items())
+        if any(first <= number + 1 <= end for first, end in gaps)
+    ]
+    return Head(chain, last, fingerprinted, fingerprints.get(fingerprinted, ""), tuple(before_gaps[-_MAX_GAPS:]))
 
 
 def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
@@ -84,10 +98,14 @@ def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
     if head.last > highest:
         rollback = f"the archive reaches GTID {log.source}-{head.last}, but the cluster is at {log.source}-{highest}"
     elif fingerprint and fingerprint != head.fingerprint:
-        rollback = f"GTID {log.source}-{head.fingerprinted} is another transaction in the cluster than in the archive"
+        rollback = _describe_difference(log, head.fingerprinted)
     else:
         return Chain(log.history, head.chain, is_proven=bool(fingerprint))
     return Chain(log.history, head.chain + 1, rollback)
+
+
+def _describe_difference(log: BinlogPosition, number: int) -> str:
+    return f"GTID {log.source}-{number} is another transaction in the cluster than in the archive"
 
 
 def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owner: str, log: BinlogPosition) -> Chain:
@@ -95,8 +113,14 @@ def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owne
     if not log.on:
         return Chain(log.history)
     head = head_of(contents, owner, log)
-    fingerprints = (fingerprint_of(ask, node, member, head.fingerprinted) for node, member in members.items())
-    return choose_chain(head, log, next(filter(None, fingerprints), ""))
+
+    def in_cluster(number: int) -> str:
+        return next(filter(None, (fingerprint_of(ask, node, member, number) for node, member in members.items())), "")
+
+    for number, archived in head.before_gaps:
+        if in_cluster(number) not in ("", archived):
+            return Chain(log.history, head.chain + 1, _describe_difference(log, number))
+    return choose_chain(head, log, in_cluster(head.fingerprinted))
 
 
 def fingerprint_of(ask: Ask, node: str, member: Member, number: int) -> str:

@@ -22,6 +22,8 @@ class BackupMetric(str, Enum):
     TAKEN = "swarmbook_backup_last_taken_seconds"
     SCHEDULED = "swarmbook_backup_last_scheduled_seconds"
     VERIFIED = "swarmbook_backup_last_verified_seconds"
+    PROVEN = "swarmbook_backup_last_proven_seconds"
+    NEW_HISTORY = "swarmbook_backup_history_start_seconds"
     ARCHIVED = "swarmbook_archive_last_seconds"
     RESTORABLE = "swarmbook_archive_restorable_until_seconds"
     GAP = "swarmbook_archive_last_gap_seconds"

@@ -51,6 +51,8 @@ BACKUP_FILE = "galera.mbstream"
 SEGMENT_FILE = "binlogs.tar"
 #: The tag of the snapshot with which a scheduler records a successful test restore.
 TEST_RESTORE_TAG = "swarmbook-tested"
+#: An additional tag of that snapshot, if the test has replayed the archive and compared rows with the cluster's.
+PROOF_TAG = "swarmbook-proven"
 #: The tag of the snapshot with which a scheduler records a failed test restore.
 FAILED_TEST_TAG = "swarmbook-test-failed"
 SNAPSHOT_TAGS = (BACKUP_TAG, LEGACY_BACKUP_TAG, archive.SEGMENT_TAG, TEST_RESTORE_TAG, FAILED_TEST_TAG)
@@ -116,7 +118,7 @@ _MISSING_REPOSITORY_PATTERN = re.compile(
 )
 #: Matches the messages about stored data that is wrong or missing.
 _DAMAGE_PATTERN = re.compile(
-    r"verification failed|hash|invalid|damaged|not found|does not exist|no such file|no matching ID|too short|EOF", re.I
+    r"verification failed|hash|\binvalid\b|damaged|not found|does not exist|no such file|no matching ID|too short", re.I
 )
 #: Matches the messages about storage that cannot be reached or read, whatever else they contain.
 _UNREACHABLE_PATTERN = re.compile(
@@ -150,6 +152,8 @@ class Contents:
     test_restore_times: list[datetime] = field(default_factory=list)
     #: The times of their failed test restores.
     failed_test_times: list[datetime] = field(default_factory=list)
+    #: The times of the successful test restores that have compared rows with the cluster's.
+    proof_times: list[datetime] = field(default_factory=list)
 
     def until(self, now: datetime) -> Contents:
         """Omit future-dated entries, which would otherwise be mistaken for the latest entries."""
@@ -158,6 +162,7 @@ class Contents:
             [each for each in self.segments if each.time <= now],
             [each for each in self.test_restore_times if each <= now],
             [each for each in self.failed_test_times if each <= now],
+            [each for each in self.proof_times if each <= now],
         )
 
 
@@ -168,6 +173,7 @@ def read_contents(rows: Any) -> Contents:
         read_segments(rows),
         sorted(time for _, time, _ in snapshots_with_tag(rows, TEST_RESTORE_TAG)),
         sorted(time for _, time, _ in snapshots_with_tag(rows, FAILED_TEST_TAG)),
+        sorted(time for _, time, _ in snapshots_with_tag(rows, PROOF_TAG)),
     )
 
 
@@ -346,7 +352,11 @@ class Restic:
                 yield chunk
             if (exit_code := self._wait(process, err)) != 0:
                 stderr = _read(err)
-                is_damaged = _DAMAGE_PATTERN.search(stderr) and not _UNREACHABLE_PATTERN.search(stderr)
+                # From a server, an early end of file can be a lost connection.
+                is_truncated = "EOF" in stderr and ":" not in self.repository.partition("/")[0]
+                is_damaged = (is_truncated or _DAMAGE_PATTERN.search(stderr)) and not _UNREACHABLE_PATTERN.search(
+                    stderr
+                )
                 code = Code.SNAPSHOT_DAMAGED if is_damaged else Code.REPOSITORY_FAILED
                 raise self._error("the snapshot cannot be read completely", exit_code, stderr, code)
 

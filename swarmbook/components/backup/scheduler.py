@@ -29,7 +29,7 @@ from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.base.wait import wait_for
 from swarmbook.components.backup.append_only import APPEND_ONLY, environment, protection_status
-from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
+from swarmbook.components.backup.archiver import ArchiveRun, base_backups, record_rollback, unreadable_logs_error
 from swarmbook.components.backup.chain import Chain, find_chain, with_fingerprint
 from swarmbook.components.backup.local_restore import NoRoom, Replay, RestoreFailed, restore_and_check
 from swarmbook.components.backup.logs import (
@@ -45,12 +45,12 @@ from swarmbook.components.backup.logs import (
 from swarmbook.components.backup.mbstream import InvalidBackupStream, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric, archive_metrics
 from swarmbook.components.backup.relay_log import FAILED_PROOFS, RelayLog
-from swarmbook.components.backup.restic import BACKUP_FILE, FAILED_TEST_TAG, TEST_RESTORE_TAG, Contents
+from swarmbook.components.backup.restic import BACKUP_FILE, FAILED_TEST_TAG, PROOF_TAG, TEST_RESTORE_TAG, Contents
 from swarmbook.components.backup.sample_digests import can_replay, sample_member
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.archive import Segment, Span
 from swarmbook.model.pitr import Coverage, RestorePlan, coverage_of
-from swarmbook.model.snapshots import Snapshot
+from swarmbook.model.snapshots import Snapshot, history_start
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Probe
 
@@ -268,8 +268,18 @@ class Scheduler:
         owner = schedule.owner
         members = {schedule.node: Member("", log)}
         chain = find_chain(self.ask, members, contents, owner, log)
+        template = Segment(
+            id="",
+            time=now,
+            cluster=schedule.cluster,
+            database=schedule.database,
+            member=schedule.member,
+            scheduled=True,
+        )
+        shard = self._restic.shard(self._listing.open_shard)
         if chain.rollback:
             logging.warning("the cluster was rolled back, so the archive requires a new backup: %s", chain.rollback)
+            record_rollback(shard, template, log, chain.number)
         contents = contents.until(now)
         own_backups = [each for each in contents.snapshots if each.complete and each.owner == owner]
         backups = [each for each in own_backups if each.timeline == (chain.timeline if log.on else history)]
@@ -285,19 +295,12 @@ class Scheduler:
         gap = bases[-1].gap if bases else None
         is_broken = gap is not None or (bool(bases) and self._was_promoted_since(bases[-1], members))
         needed = last is None or is_broken or (now - last.time).total_seconds() >= schedule.backup_s
-        untested = last if last and restore_due(last, contents.test_restore_times, now) else None
+        started = history_start(own_backups)
+        tested = [at for at in contents.test_restore_times if started is None or at >= started]
+        untested = last if last and restore_due(last, tested, now) else None
         self._start_worker(needed, untested, busy=busy, writable=writable == "1")
         add_shard = self._may_start("shard", needed=self._listing.is_full)
         self._publish_tasks(oldest_backup=own_backups[0].time if own_backups else now)
-        template = Segment(
-            id="",
-            time=now,
-            cluster=schedule.cluster,
-            database=schedule.database,
-            member=schedule.member,
-            scheduled=True,
-        )
-        shard = self._restic.shard(self._listing.open_shard)
         run = ArchiveRun(
             source=self,
             restic=shard,
@@ -367,7 +370,10 @@ class Scheduler:
                     self._restic.save(schedule.cluster, [FAILED_TEST_TAG, label], "failed", lambda write: write(b"\n"))
                 raise
             sums = json.dumps(report.checksums).encode()
-            self._restic.save(schedule.cluster, [TEST_RESTORE_TAG, label], "checksums.json", lambda write: write(sums))
+            tags = [TEST_RESTORE_TAG, label]
+            if replay and replay.sample.digests:
+                tags.append(PROOF_TAG)
+            self._restic.save(schedule.cluster, tags, "checksums.json", lambda write: write(sums))
         replayed = f", replayed to {replay.log.end.gtid}, {len(replay.sample.digests)} compared" if replay else ""
         logging.info("test restore of %s complete: %d tables%s", backup.short_id, len(report.tables), replayed)
 
@@ -458,6 +464,13 @@ class Scheduler:
             times[BackupMetric.GAP] = max(rollback, times.get(BackupMetric.GAP, rollback))
         if contents.failed_test_times:
             times[BackupMetric.FAILED_TEST] = contents.failed_test_times[-1]
+        if contents.proof_times:
+            times[BackupMetric.PROVEN] = contents.proof_times[-1]
+        own_backups = [
+            backup for backup in contents.snapshots if backup.complete and backup.owner == self.schedule.owner
+        ]
+        if started := history_start(own_backups):
+            times[BackupMetric.NEW_HISTORY] = started
         lines = (self._sample(metric, at.timestamp()) for metric, at in times.items())
         _write_report(Path(METRICS, "archive.prom"), "".join(lines))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from swarmbook.base.codes import Code
+from swarmbook.base.errors import WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup.fetch import BACKUP_SETTINGS, MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
@@ -18,6 +19,8 @@ from swarmbook.ssh.probe import Probe, line
 SOCKET = "/tmp/trial.sock"  # noqa: S108  # private to the container
 #: The client options for logging in to the temporary server.
 LOGIN = ("--user=mysql", f"--socket={SOCKET}")
+#: Docker's error for the container of a server that has exited.
+_NO_CONTAINER = "No such container"
 
 
 def readiness_probe(name: str) -> Probe[tuple[bool, str]]:
@@ -53,12 +56,27 @@ def start_server(book: Book, host: Host, name: str, image: str, folder: str, opt
         detach=True,
     )
     host.run(sh("@!{run} >/dev/null", run=run))
+    last_log = ""
+
+    def responds() -> tuple[bool, str]:
+        nonlocal last_log
+        is_ready, log = host.ask(readiness_probe(name), quiet=True)
+        if _NO_CONTAINER in log:
+            raise WorldError(
+                "a server could not start on the restored data",
+                where=host.name,
+                seen=last_log or "it stopped at once",
+                next=next,
+                code=Code.SNAPSHOT_DAMAGED,
+            )
+        last_log = log
+        return is_ready, log
+
     wait_for(
         "a server has started on the restored data",
-        lambda: host.ask(readiness_probe(name), quiet=True),
+        responds,
         timeout_s=book.params.wait_timeout,
         where=host.name,
-        next=next,
-        code=Code.SNAPSHOT_DAMAGED,
+        next="raise wait_timeout, and repeat the command",
         first_s=0.2,
     )

@@ -146,10 +146,24 @@ def _build_locally(target: Target, node: str, member: Server, build: IndexBuild)
         wait_for(f"the index of {build.table} is built", attempt, timeout_s=target.book.params.wait_timeout, where=node)
 
 
+def _require_every_member(members: Mapping[str, Server]) -> None:
+    """Refuse if the member of a skipped node is still running, because its own index build would stop all writes."""
+    size = max(int(_status(member, "wsrep_cluster_size")) for member in members.values())
+    if size > len(members):
+        raise WorldError(
+            "an index cannot be built online, because a node that was skipped still has a running member",
+            wanted=f"a connection to each of the cluster's {size} members",
+            seen=f"only {', '.join(members)}",
+            next="repair that node's SSH server, or switch the node off; then repeat the command",
+            code=Code.HOST_UNREACHABLE,
+        )
+
+
 def build_indexes(target: Target, build: IndexBuild) -> None:
     """Build the indexes on the members that lack them. Then log the statement, for standbys and restores."""
     with contextlib.ExitStack() as stack:
         members = {node: stack.enter_context(target.connect(node)) for node in target.agents}
+        _require_every_member(members)
         for node, member in members.items():
             # The first query waits for earlier statements, which may have created the table.
             member.rows("SELECT 1 FROM swarmbook.journal LIMIT 1")

@@ -11,7 +11,7 @@ from typing import TypeVar
 from swarmbook.base.errors import CommandFailed, OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
-from swarmbook.components.backup.archiver import ArchiveRun, base_backups, unreadable_logs_error
+from swarmbook.components.backup.archiver import ArchiveRun, base_backups, record_rollback, unreadable_logs_error
 from swarmbook.components.backup.chain import Chain, find_chain
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
 from swarmbook.components.backup.metrics import BackupMetric, archive_metrics, publish_metrics
@@ -69,9 +69,11 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         }
         source = SshLogSource(book, members)
         chain = find_chain(source.ask, members, contents, owner_of(book), log)
+        template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
+        if chain.rollback:
+            record_rollback(repository_of(book, patience_s), template, log, chain.number)
         bases = _base_backups(book, contents, log, chain)
         record_repository_use(book)
-        template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
         run = ArchiveRun(
             source=source,
             restic=repository_of(book, patience_s),
@@ -97,7 +99,7 @@ def _base_backups(book: Book, contents: Contents, log: BinlogPosition, chain: Ch
             return usable
     raise OutOfOrder(
         "the cluster was rolled back, so the archive requires a new base backup"
-        if chain.rollback
+        if chain.number > 1
         else "the archive requires a base backup, and none is usable",
         where=repository_address(book),
         wanted="a backup taken with binary logging on, since the cluster was created, restored or forced to recover",

@@ -13,6 +13,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
+from swarmbook.book.lease import lock_nodes
 from swarmbook.book.step import look
 from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space, require_series
 from swarmbook.components.backup.logs import BinlogPosition, Member
@@ -48,6 +49,7 @@ _CONTAINER = "swarmbook-trial"
 #: The replay's container may still be being removed when this one starts.
 _SERVER_CONTAINER = "swarmbook-trial-server"
 _FOLDER = "trial"
+_MATCHING = "the same for"
 #: Schemas that are not compared, because their contents differ between servers or change constantly.
 _SYSTEM_SCHEMAS = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
 
@@ -111,7 +113,8 @@ def prove(book: Book) -> Table | list[Check]:
     require_free_space({node: before.free}, snapshot, {})
     image = deployed_image(book, "galera")
     work = f"{folder}/{_FOLDER}"
-    with book.cluster.lock(f"{book.phase}: trial"), _publishing_failure(book, node):
+    purpose = f"{book.phase}: trial"
+    with book.cluster.lock(purpose), lock_nodes(book, purpose), _publishing_failure(book, node):
         planned = _plan_replay(book, node, member, snapshot)
         try:
             fetch(book, restic, node, snapshot=snapshot, image=image, name=_CONTAINER, folder=work)
@@ -121,10 +124,13 @@ def prove(book: Book) -> Table | list[Check]:
             restored = _check_restored_tables(book, host, image, work)
             if planned:
                 comparison = [_replay_check(node, reached), _compare_with_sample(book, host, planned.sample)]
+                has_compared = bool(planned.sample.digests)
             else:
-                comparison = [
-                    _compare_with_member(book, host, member, folder=folder, snapshot=snapshot, restored=restored)
-                ]
+                checksums = _compare_with_member(
+                    book, host, member, folder=folder, snapshot=snapshot, restored=restored
+                )
+                comparison = [checksums]
+                has_compared = checksums.seen.startswith(_MATCHING)
         finally:
             host.run(cleanup_command(_SERVER_CONTAINER, work), check=False)
         rows = [
@@ -152,6 +158,8 @@ def prove(book: Book) -> Table | list[Check]:
         rows += comparison
         if all(row.ok for row in rows):
             publish_metric(book, node, BackupMetric.VERIFIED, datetime.now(timezone.utc) if planned else snapshot.time)
+            if has_compared:
+                publish_metric(book, node, BackupMetric.PROVEN, datetime.now(timezone.utc))
         else:
             publish_metric(book, node, BackupMetric.FAILED_TEST, datetime.now(timezone.utc))
     book.keep_files(
@@ -233,7 +241,7 @@ def _compare_with_sample(book: Book, host: Host, sample: Sample) -> Check:
     timeout_s = book.params.backup_timeout
     client = ["docker", "exec", _SERVER_CONTAINER, "mariadb", *LOGIN]
     different = sample.differing(host.ask(restored_sample_probe(client, sample.seed, timeout_s), timeout_s=timeout_s))
-    matching = f"the same for {format_count(len(sample.digests), 'table')}"
+    matching = f"{_MATCHING} {format_count(len(sample.digests), 'table')}"
     actual = f"different: {', '.join(different)}" if different else matching
     return Check(host.name, name, wanted=expected, seen=actual, ok=not different)
 
@@ -276,7 +284,7 @@ def _compare_with_member(
                 wanted=expected,
                 seen=f"different: {', '.join(different)}"
                 if different
-                else f"the same for {format_count(matching, 'table')}",
+                else f"{_MATCHING} {format_count(matching, 'table')}",
                 ok=not different,
             )
     return Check(

@@ -46,7 +46,7 @@ from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import expired_by_age, expired_by_policy
 from swarmbook.model.released_checks import id_of
-from swarmbook.model.snapshots import Snapshot, select_snapshot
+from swarmbook.model.snapshots import Snapshot, history_start, select_snapshot
 from swarmbook.params import Params
 from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
@@ -389,6 +389,9 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str, contents
     _TOKENS[book] = token
     record_repository_use(book)
     publish_metric(book, node, BackupMetric.TAKEN, result.time)
+    earlier = [backup for backup in contents.snapshots if backup.complete and backup.owner == result.owner]
+    if history_start([*earlier[-1:], result]):
+        publish_metric(book, node, BackupMetric.NEW_HISTORY, result.time)
 
 
 def _backup_error(node: str, output: str) -> WorldError:

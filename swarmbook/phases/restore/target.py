@@ -8,7 +8,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup.repository import contents_to_restore, repository_address, require_unambiguous_latest
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import describe_gtid_range
-from swarmbook.model.pitr import LATEST, RecoveryTarget, Refusal, coverage_of, end_of_archive
+from swarmbook.model.pitr import LATEST, RecoveryTarget, Refusal, coverage_of, end_of_archive, parse_target
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.phases.restore.step import restored_owner, unreachable_target_error
 
@@ -37,7 +37,8 @@ def settle_target(book: Book) -> str:
     if isinstance(end, Refusal):
         raise unreachable_target_error(end, RecoveryTarget(), owner, repository_address(book))
     say(f"The archive ends at {end}.", err=True)
-    return end
+    # Leave out the time, which advances with every upload even if nothing is committed.
+    return str(parse_target(end))
 
 
 def describe_omitted(backup: Snapshot, contents: Contents) -> str:

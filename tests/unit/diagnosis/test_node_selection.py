@@ -146,3 +146,8 @@ def test_a_node_without_an_ssh_server_does_not_respond(fleet, listens):
         if listens:
             port.listen()
         assert not fleet(port=port.getsockname()[1])["sw1"].responds(0.2)
+
+
+def test_a_backup_needs_no_manager(cluster):
+    selected = select_nodes(cluster(off=["sw1"], swarm_managers=1), [PhaseId.BACKUP])
+    assert (selected.members(), selected.managers()) == (["sw2", "sw3"], [])

@@ -35,16 +35,23 @@ def test_the_restorable_point_is_the_latest_backup_or_the_end_of_the_unbroken_ar
 @pytest.mark.parametrize(
     ("tests", "day", "has_failed"),
     [
-        ({"VERIFIED": 3}, 3, False),
+        ({"PROVEN": 3, "NEW_HISTORY": 2}, 3, False),
         ({"FAILED_TEST": 4}, 4, True),
-        ({"VERIFIED": 3, "FAILED_TEST": 4}, 4, True),
-        ({"VERIFIED": 5, "FAILED_TEST": 4}, 5, False),
+        ({"PROVEN": 3, "FAILED_TEST": 4}, 4, True),
+        ({"PROVEN": 5, "FAILED_TEST": 4}, 5, False),
     ],
 )
 def test_the_latest_test_restore_is_shown_with_its_result(tests, day, has_failed):
     text = describe(RESTORABLE=9, **tests)
     assert days_in(text) == [9, day]
     assert ("FAILED" in text) == has_failed
+
+
+@pytest.mark.parametrize(
+    "tests", [{"VERIFIED": 3}, {"PROVEN": 3, "NEW_HISTORY": 4}], ids=["no rows compared", "discarded history"]
+)
+def test_a_passed_test_is_not_always_a_proof(tests):
+    assert days_in(describe(RESTORABLE=9, **tests)) == [9]
 
 
 def test_only_the_metrics_of_this_database_are_read():

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta, timezone
 import pytest
 
 from swarmbook.components.backup.chain import Chain, Head, choose_chain, find_chain, head_of
-from swarmbook.components.backup.logs import BinlogPosition, Log, Member
+from swarmbook.components.backup.logs import BinlogPosition, Log, Member, fingerprint_probe
 from swarmbook.components.backup.metrics import BackupMetric, archive_metrics
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import Segment
@@ -148,6 +148,39 @@ def test_a_member_whose_logs_reach_back_far_enough_supplies_the_fingerprint(fing
 
     found = find_chain(ask, members, contents, OWNER, position(60))
     assert (found.number, found.is_proven) == (chain, chain == 1)
+
+
+@pytest.mark.parametrize(("before_gap", "chain"), [("archived", 1), ("other", 2)])
+def test_a_member_that_joined_after_a_rollback_does_not_hide_it(before_gap, chain):
+    segments = [segment(11, 20, hour=1, fingerprint="archived"), segment(26, 50, hour=2, fingerprint="joined")]
+    contents = Contents([backup(10, hour=0, fingerprint="base")], segments)
+    member = Member("c", position(60, oldest=5))
+    fingerprints = {20: before_gap, 50: "joined"}
+    answers = {fingerprint_probe(member, "binlog.000001", number).script: text for number, text in fingerprints.items()}
+
+    def ask(node, probe):
+        return answers[probe.script] if "as fingerprint" in probe.script else (Log("binlog.000001", 5),)
+
+    assert find_chain(ask, {"donor": member}, contents, OWNER, position(60)).number == chain
+
+
+def test_a_recorded_rollback_outlasts_its_evidence():
+    marker = segment(0, 0, hour=2, chain=2, span=None)
+    contents = Contents([backup(10, hour=0, chain=0)], [segment(11, 30, hour=1, chain=0), marker])
+    assert choose_chain(head_of(contents, OWNER, position(60)), position(60), "").number == 2
+    assert parse_target(end_of_archive(contents.snapshots, contents.segments, OWNER)).number == 30
+
+
+def test_the_later_chain_is_the_latest_whatever_its_date():
+    backups = [backup(15, hour=0, chain=2), backup(20, hour=5)]
+    segments = [segment(21, 30, hour=6), segment(16, 90, hour=7, chain=2)]
+    assert parse_target(end_of_archive(backups, segments, OWNER)).number == 90
+
+
+def test_latest_is_refused_if_another_history_has_later_uploads():
+    backups = [backup(15, hour=0, position="restored:15"), backup(20, hour=5)]
+    segments = [segment(21, 30, hour=6), segment(16, 90, hour=7, history="restored")]
+    assert end_of_archive(backups, segments, OWNER).obstacle is Obstacle.MISDATED
 
 
 def test_a_restore_never_mixes_two_timelines():

@@ -15,7 +15,7 @@ from swarmbook.components.backup.local_restore import RestoreFailed
 from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.components.backup.metrics import BackupMetric
 from swarmbook.components.backup.restic import FAILED_TEST_TAG, Contents
-from swarmbook.model.archive import Segment
+from swarmbook.model.archive import SEGMENT_TAG, Segment
 from swarmbook.model.snapshots import Snapshot
 
 UUID = "5e1d9c0a-0000-4000-8000-000000000001"
@@ -129,7 +129,17 @@ def test_a_rollback_starts_a_backup_and_is_published_as_a_gap(home):
     member = SimulatedScheduler(Contents([backup()], [segment(span=(11, 30), position=30)]))
     member.finish_round()
     assert member.has_backed_up
+    assert member.repository.saved_tags == [SEGMENT_TAG]
     assert published(home)[BackupMetric.GAP] >= started
+
+
+def test_a_proof_and_the_start_of_a_new_history_are_published(home):
+    proven = ago(hours=2)
+    backups = [backup(position="replaced:10", time=ago(hours=3)), backup()]
+    SimulatedScheduler(Contents(backups, [segment()], [proven], proof_times=[proven])).finish_round()
+    metrics = published(home)
+    assert metrics[BackupMetric.PROVEN] == proven.timestamp()
+    assert metrics[BackupMetric.NEW_HISTORY] == backups[1].time.timestamp()
 
 
 def test_a_restarted_scheduler_publishes_the_failed_test_from_the_repository(home):
