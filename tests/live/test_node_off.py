@@ -249,7 +249,8 @@ def test_the_returning_node_sets_its_old_data_aside(outage):
     outage.value("INSERT INTO app.t (id) SELECT MAX(id) + 1000 FROM app.t; SELECT 1")
     count = outage.value("SELECT COUNT(*) FROM app.t")
     machine.start()
-    until(lambda: machine.try_sh("docker ps -qf name=consul_ | grep .")[0] == 0, pause=1)
+    state = "docker node inspect --format '{{.Status.State}} {{.Spec.Availability}}' self"
+    until(lambda: machine.try_sh(state) == (0, "ready drain"), pause=1)
     assert not machine.sh(f"docker ps -qf 'name=^galera_{outage.node}[.]'")
     lab.book("run").expect(1, "forked-")
     assert machine.sh(f"ls {VOLUME}/forked-*/app/t.ibd")
