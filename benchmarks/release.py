@@ -1,6 +1,6 @@
-"""Compare this checkout with a released commit: write-only throughput, a backup, and the replay of an archive.
+"""Compare this checkout with a released commit: a repeat run, write-only throughput, a replay and a backup.
 
-Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only writes backup replay]
+Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only run writes replay backup]
 
 Each side builds its own lab of three nodes. Both labs keep running, and the measurements alternate between them.
 The replay time is the time of `restore --only` to the last commit, minus that of the same restore without a target.
@@ -35,7 +35,7 @@ _PARAMS = {
     "mariadb_sizing": "auto",
     "mariadb_password_plugin": "mysql_native_password",
 }
-_PARTS = ("writes", "replay", "backup")
+_PARTS = ("run", "writes", "replay", "backup")
 
 
 def _update_params(lab: Lab, **changes: object) -> None:
@@ -107,6 +107,8 @@ def main() -> None:
         labs = [stack.enter_context(new_lab(3, folder)) for folder in (ROOT, source)]
         for lab in labs:
             _build(lab)
+        if "run" in options.only:
+            rows.append(_compare("repeat run, seconds", labs, 2 * options.repeat, Lab.run))
         if "writes" in options.only:
             # These rounds are short and vary most.
             rows.append(_compare("write-only transactions per second", labs, 3 * options.repeat, _measure_writes))
@@ -118,7 +120,7 @@ def main() -> None:
                 with open_lab(lab) as (book, machines):
                     insert_rows(book, machines, _BACKUP_GB)
             rows.append(_compare("backup, seconds", labs, options.repeat, _measure_backup))
-    print(columns(rows))
+        print(columns(rows))
 
 
 if __name__ == "__main__":
