@@ -110,7 +110,9 @@ class StepResult:
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         picture = as_image(mask(self.picture)) if self.picture else ""
         page = self._changes_html()
-        page += as_html(self.commands, picture) + Markup(self.table.to_html())
+        page += as_html(self.commands, picture)
+        if self.table.rows:
+            page += Markup(self.table.to_html())
         return {
             "text/plain": repr(self),
             "text/html": str(page),
