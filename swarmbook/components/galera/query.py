@@ -71,7 +71,7 @@ def _query_member(book: Book, host: Host, statement: str, args: Any, read_only: 
         if cursor.fetchall()[0][0] or read_only:
             cursor.execute("SET SESSION TRANSACTION READ ONLY")
         try:
-            text = cursor.mogrify(statement, _reveal_secrets(args))
+            text = cursor.mogrify(statement, _plain_arguments(args))
         except (TypeError, ValueError, LookupError, pymysql.ProgrammingError) as error:
             raise UsageError(
                 "the arguments do not match the statement's placeholders",
@@ -101,15 +101,29 @@ def _read_result(cursor: Any) -> pandas.DataFrame:
     rows = list(cursor.fetchall())
     frame = pandas.DataFrame(rows, columns=[column[0] for column in cursor.description])
     for position, values in enumerate(zip(*rows)):
-        # pandas stores integers beside a NULL as floats, which rounds large ones.
-        if None in values and any(isinstance(value, int) and float(value) != value for value in values):
+        # pandas stores integers beside a NULL as floats, which changes their text and rounds large ones.
+        if None in values and any(isinstance(value, int) for value in values):
             frame.isetitem(position, pandas.Series(values, dtype=object).to_numpy())
     return frame
 
 
-def _reveal_secrets(args: Any) -> Any:
+def _plain_arguments(args: Any) -> Any:
+    """Convert arguments to Python's own types. The driver would send a value of any other type as its text."""
     if isinstance(args, Mapping):
-        return {name: _reveal_secrets(value) for name, value in args.items()}
-    if isinstance(args, (list, tuple)):
-        return [_reveal_secrets(value) for value in args]
-    return args.reveal() if isinstance(args, Secret) else args
+        return {name: _plain_arguments(value) for name, value in args.items()}
+    if isinstance(args, (list, tuple, set, frozenset)) or getattr(args, "ndim", 0) > 0:
+        return [_plain_arguments(value) for value in args]
+    return _plain_value(args)
+
+
+def _plain_value(value: Any) -> Any:
+    if isinstance(value, Secret):
+        return value.reveal()
+    if pandas.api.types.is_scalar(value) and pandas.isna(value):
+        return None
+    numpy_kind = value.dtype.kind if hasattr(value, "dtype") else ""
+    if numpy_kind == "M" or isinstance(value, pandas.Timestamp):
+        return pandas.Timestamp(value).to_pydatetime()
+    if numpy_kind == "m" or isinstance(value, pandas.Timedelta):
+        return pandas.Timedelta(value).to_pytimedelta()
+    return value.item() if numpy_kind else value
