@@ -7,8 +7,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from swarmbook.components.sql.definitions import plain_indexes, table_lines
-from swarmbook.components.sql.dependencies import child_tables_by_parent, named_definitions, triggers_of, with_cascades
-from swarmbook.components.sql.schema import SchemaObject, has_rows
+from swarmbook.components.sql.dependencies import (
+    Catalog,
+    child_tables_by_parent,
+    named_definitions,
+    triggers_of,
+    with_cascades,
+)
+from swarmbook.components.sql.schema import Definition, SchemaObject, has_rows
 from swarmbook.components.sql.scratch import Scratch, scratch_server
 from swarmbook.components.sql.server import SqlFailed
 from swarmbook.components.sql.statements import SYSTEM_DATABASES
@@ -32,6 +38,7 @@ _INSTANT_OPTIONS = "ALGORITHM=INSTANT"
 _FAST_OPTIONS = (_INSTANT_OPTIONS, ONLINE_OPTIONS, "ALGORITHM=NOCOPY")
 #: The statements that never read rows. DROP INDEX is a table change.
 _METADATA_ONLY = r"DROP (?!INDEX)|RENAME |TRUNCATE |(CREATE (OR REPLACE )?|ALTER )SEQUENCE"
+_TRIGGER_TABLES_QUERY = "SELECT TRIGGER_SCHEMA, TRIGGER_NAME, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS"
 
 
 @dataclass(frozen=True)
@@ -50,6 +57,7 @@ class Analysis:
         writes_values: Whether each member computes values for the existing rows.
         has_rows: Whether the cluster's table has rows now; only read if there are volatile columns.
         expected_table: The output of SHOW CREATE TABLE after a table change.
+        changed: The objects whose definitions or rows it changes. A trigger counts as its table.
         before: The fingerprint of the objects that it names.
         after: Their fingerprint after the statement.
     """
@@ -66,6 +74,7 @@ class Analysis:
     writes_values: bool = False
     has_rows: bool = False
     expected_table: str = ""
+    changed: frozenset[SchemaObject] = frozenset()
     before: str = ""
     after: str = ""
 
@@ -82,7 +91,7 @@ def _run_with_fastest_options(scratch: Scratch, change: TableChange) -> str:
 def _deletions(scratch: Scratch, *, renames: bool) -> list[str]:
     """Describe the last statement's deletions, according to the privileges that it needed."""
     described = []
-    for access in scratch.take_accesses():
+    for access in scratch.accesses:
         if access.table.database in SYSTEM_DATABASES:
             described.append(f"changes the system table {access.table}")
         elif access.privilege.startswith("DELETE"):
@@ -174,18 +183,44 @@ def _analyze_other(scratch: Scratch, item: ScriptStatement) -> Analysis:
     return Analysis(item, reads_rows=reads_rows, losses=tuple(lost))
 
 
+def _trigger_tables(scratch: Scratch) -> dict[SchemaObject, SchemaObject]:
+    rows = scratch.admin.rows(_TRIGGER_TABLES_QUERY)
+    return {SchemaObject(database, name, "TRIGGER"): SchemaObject(database, table) for database, name, table in rows}
+
+
+def _accessed_tables(scratch: Scratch) -> set[SchemaObject]:
+    """Return the tables for which the last statement needed a privilege, including those written through a view."""
+    tables = set()
+    for access in scratch.take_accesses():
+        tables.add(access.table)
+        if access.table_type == "VIEW" and access.privilege in ("INSERT", "UPDATE", "DELETE"):
+            sources = Catalog(scratch.admin).with_dependencies([replace(access.table, kind="VIEW")])
+            tables.update(source for source in sources if source.kind == "TABLE")
+    return tables
+
+
+def _redefined(
+    before: Mapping[SchemaObject, Definition], after: Mapping[SchemaObject, Definition]
+) -> set[SchemaObject]:
+    return {item for item in (*before, *after) if before.get(item) != after.get(item)}
+
+
 def _analyze(scratch: Scratch, item: ScriptStatement, sizes: dict[SchemaObject, int]) -> Analysis:
     before = named_definitions(scratch.admin, [item.statement.text])
     size = involved_size(scratch.admin, item, lambda table: sizes.get(table, 0))
+    trigger_tables = _trigger_tables(scratch)
     item.start_session(scratch.run)
     analysis = _analyze_table_change(scratch, item, item.change) if item.change else _analyze_other(scratch, item)
     after = named_definitions(scratch.admin, [item.statement.text])
+    trigger_tables |= _trigger_tables(scratch)
+    redefined = {trigger_tables.get(other, other) for other in _redefined(before, after)}
+    changed = frozenset(redefined | _accessed_tables(scratch))
     if item.statement.has_word("RENAME|SELECT|PARTITION") and not item.statement.stored_object:
         # The statement may have moved the rows to any table that it names.
         moved = min(size, max(sizes.values(), default=0))
         for table in after:
             sizes[table] = max(sizes.get(table, 0), moved)
-    return replace(analysis, size=size, before=fingerprint(before), after=fingerprint(after))
+    return replace(analysis, size=size, changed=changed, before=fingerprint(before), after=fingerprint(after))
 
 
 def analyze(target: Target, state: PendingWork) -> list[Analysis]:

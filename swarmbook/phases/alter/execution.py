@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
+from dataclasses import astuple
 from typing import Any
 
 from swarmbook.base.activity import doing
@@ -109,14 +110,20 @@ def _run_directly(target: Target, analysis: Analysis, entry: dict[str, Any]) -> 
         item.run(target.server, analysis.options)
 
 
-def run_statement(target: Target, analysis: Analysis, method: str) -> None:
-    """Run a statement. After an interruption, its entry in the journal tells the next run what is left."""
+def run_statement(target: Target, analysis: Analysis, method: str, replacement: int) -> None:
+    """Run a statement. After an interruption, its entry in the journal tells the next run what is left.
+
+    Args:
+        replacement: The number of the journal's latest replacement of tables.
+    """
     item = analysis.item
     started = time.monotonic()
     entry: dict[str, Any] = {
         "method": method,
         "before": analysis.before,
         "after": analysis.after,
+        "changed": sorted(map(astuple, analysis.changed)),
+        "replacement": replacement,
         **identity_fields(target.book, item),
         "done": False,
     }

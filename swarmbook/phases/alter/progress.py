@@ -8,7 +8,9 @@ from typing import Any
 
 from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import involved_definitions
+from swarmbook.components.sql.replacements import canonical, replaced_since, whole_database
 from swarmbook.components.sql.schema import Definition, SchemaObject
+from swarmbook.components.sql.statements import names_in
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.copy import TableCopy
 from swarmbook.phases.alter.index import IndexBuild
@@ -30,6 +32,7 @@ class PendingWork:
         applied: The statements that have been applied.
         items: The statements to run.
         repeated: The IDs of the ``items`` that the journal already has, if ``alter_again`` is set.
+        outdated: The IDs of the entries to delete, because the change starts from its first statement again.
         definitions: The objects that ``items`` involve, without leftovers.
         unfinished_copies: The interrupted copies, by the ID in the journal.
         unfinished_indexes: The interrupted index builds, by the ID in the journal.
@@ -39,6 +42,7 @@ class PendingWork:
     applied: list[ScriptStatement]
     items: list[ScriptStatement]
     repeated: frozenset[str]
+    outdated: frozenset[str]
     definitions: Mapping[SchemaObject, Definition]
     unfinished_copies: Mapping[str, TableCopy]
     unfinished_indexes: Mapping[str, IndexBuild]
@@ -86,6 +90,43 @@ def _is_applied(target: Target, item: ScriptStatement, entry: Mapping[str, Any],
     return bool(now == entry["after"] and (entry["done"] or now != entry["before"]))
 
 
+def _replaced_and_kept(
+    target: Target, journal: Mapping[str, Any], item: ScriptStatement, entry: Mapping[str, Any]
+) -> tuple[set[SchemaObject], bool]:
+    """Return a statement's objects that have been replaced since it ran, and whether any of its effects may remain."""
+    replaced = replaced_since(journal, entry.get("replacement", 0))
+    if "changed" in entry:
+        changed = {canonical(target, SchemaObject(*fields)) for fields in entry["changed"]}
+        lost = {other for other in changed if other in replaced or whole_database(other.database) in replaced}
+        return lost, lost != changed
+    # Releases up to 0.4.0 did not record the objects.
+    names = {name.lower() for name in (item.database, *names_in(item.statement.text))}
+    in_named_database = [other for other in replaced if other.database.lower() in names]
+    return {other for other in in_named_database if other.kind == "DATABASE" or other.name.lower() in names}, True
+
+
+def _is_undone(target: Target, journal: Mapping[str, Any], applied: list[tuple[ScriptStatement, str]]) -> bool:
+    """Tell whether everything that the applied statements changed has been replaced. Refuse if only a part has."""
+    replaced: set[SchemaObject] = set()
+    numbers = []
+    has_remains = False
+    for item, id in applied:
+        lost, is_kept = _replaced_and_kept(target, journal, item, journal[id])
+        has_remains = has_remains or is_kept
+        if lost:
+            replaced |= lost
+            numbers.append(str(item.number))
+    if replaced and has_remains:
+        names = ", ".join(sorted(str(other).removesuffix(".") for other in replaced))
+        raise refusal_error(
+            target.book.params.alter_file or "alter_sql",
+            f"an import, a copy or a restore has replaced {names} since these statements ran: {', '.join(numbers)}; "
+            "other effects of the change may remain",
+            "to run all statements, add --again; to run only some, put them in a new file",
+        )
+    return bool(replaced)
+
+
 def _count_applied(
     target: Target, items: list[ScriptStatement], journal: Mapping[str, Any], builds: Mapping[str, IndexBuild]
 ) -> int:
@@ -101,6 +142,9 @@ def _count_applied(
     count = items.index(last)
     if id in builds or _is_applied(target, last, entry, alone=len(items) == 1):
         count += 1
+    applied = started if count > items.index(last) else started[:-1]
+    if _is_undone(target, journal, applied):
+        return 0
     may_be_another_file = target.book.params.alter_file and entry.get("path") != _external_path(target.book)
     ended_differently = any(other.get("previous_id") == id and other["done"] for other in journal.values())
     if (may_be_another_file or ended_differently) and entry["done"] and 0 < count < len(items):
@@ -131,6 +175,7 @@ def pending_work(target: Target, *, again: bool = False) -> PendingWork:
         applied=items[:count],
         items=items[count:],
         repeated=frozenset(recorded if again else ()),
+        outdated=frozenset(() if count else recorded),
         definitions=definitions,
         unfinished_copies=copies,
         unfinished_indexes=builds,

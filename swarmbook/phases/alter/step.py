@@ -12,6 +12,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.galera.comparison import compare_contents, compare_schemas
 from swarmbook.components.sql.appliers import time_zones_restored
+from swarmbook.components.sql.replacements import latest_replacement
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
@@ -198,11 +199,12 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
             tables = _tables_to_compare(target, seen, methods)
             target.write_journal_entry(_COMPARISON_ID, tables=tables)
             _finish_interrupted_work(target, seen.state)
-            for id in seen.state.repeated:
+            for id in seen.state.outdated:
                 target.delete_journal_entry(id)
+            replacement = latest_replacement(seen.state.journal)
             for count, analysis in enumerate(seen.analyses, len(seen.state.applied)):
                 try:
-                    run_statement(target, analysis, methods[analysis.item.id])
+                    run_statement(target, analysis, methods[analysis.item.id], replacement)
                 except WorldError as error:
                     command = "the command without --again" if wanted.alter_again else "the command"
                     raise WorldError(

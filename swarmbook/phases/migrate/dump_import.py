@@ -14,6 +14,7 @@ from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.sql.definitions import differences
+from swarmbook.components.sql.replacements import record_replacement
 from swarmbook.components.sql.schema import SchemaObject, database_collation, objects_of
 from swarmbook.components.sql.statements import quote
 from swarmbook.components.sql.target import Target, open_target
@@ -134,6 +135,7 @@ def _import(target: Target, state: _ImportState, rehearsal: Rehearsal) -> int:
     collations = target.journal().get(state.id, {}).get("collations", _shared_collations(target, state))
     entry = {"file": state.file.name, "row_counts": state.row_counts}
     target.write_journal_entry(state.id, **entry, collations=collations)
+    record_replacement(target, [*rehearsal.dropped, *rehearsal.created, *state.emptied, *state.contents.emptied])
     target.server.rows("SET foreign_key_checks = 0")
     for table in state.emptied:
         target.server.rows(f"TRUNCATE {table.quoted}")

@@ -10,6 +10,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
+from swarmbook.components.sql.replacements import record_replacement
 from swarmbook.components.sql.schema import objects_of, user_databases
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Todo, Word
@@ -182,6 +183,7 @@ def _observe_stage(source: Source, target: Target, progress: MigrationProgress) 
 
 def _copy(source: Source, target: Target, name: str, rehearsal: Rehearsal, *, live: bool) -> MigrationProgress:
     progress = save_progress(target, MigrationProgress(name, objects=list(rehearsal.created)))
+    record_replacement(target, [*rehearsal.dropped, *rehearsal.created])
     if live:
         replication.set_source(target, source, None)
         replication.wait_for_stopped_replica(target)

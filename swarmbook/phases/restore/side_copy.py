@@ -17,6 +17,8 @@ from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
 from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.sql.replacements import record_replacement, whole_database
+from swarmbook.components.sql.target import open_target
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.pitr import RestorePlan
@@ -128,7 +130,7 @@ class RestoreCopy(Step[_CopyState, Params]):
                     options=options,
                     next="swarmbook backup PARAMS --verify",
                 )
-                _load(host, wanted, seen)
+                _load(book, host, wanted, seen)
             finally:
                 host.run(cleanup_command(f"{_CONTAINER}-source", folder), check=False)
 
@@ -170,11 +172,13 @@ def _find_tables(host: Host, params: Params) -> tuple[Database, str]:
     )
 
 
-def _load(host: Host, params: Params, seen: _CopyState) -> None:
+def _load(book: Book, host: Host, params: Params, seen: _CopyState) -> None:
     """Copy the tables from the temporary server into the new database. Mark it as complete if the copies match."""
     into = _target_database(params)
     source, table = _find_tables(host, params)
     target = Database(host, seen.container, ("--user=root",), into, params.backup_timeout)
+    with open_target(book) as cluster:
+        record_replacement(cluster, [whole_database(into)])
     replacing = "OR REPLACE " if seen.comment == _INCOMPLETE_COMMENT else ""
     options = f"COLLATE {source.collation()} COMMENT '{_INCOMPLETE_COMMENT}'"
     host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` {options}"))
