@@ -266,3 +266,17 @@ def test_a_file_runs_again_after_an_import_or_a_restore_has_replaced_its_table(c
     cluster.book("restore", "--only", "app", "--into", "app").expect(0)
     alter_file(cluster, "cents.sql", script).expect(0)
     assert everywhere(cluster, "SELECT SUM(cents) FROM t") == "300"
+
+
+def test_a_new_partition_and_an_update_by_key_are_not_refused_for_the_size_of_the_table(cluster):
+    sql(
+        cluster,
+        """CREATE TABLE t (id INT PRIMARY KEY, pad CHAR(200))
+          PARTITION BY RANGE (id) (PARTITION p1 VALUES LESS THAN (1000000));
+        INSERT INTO t SELECT seq, REPEAT('x', 200) FROM seq_1_to_50000""",
+    )
+    cluster.book("alter", "UPDATE t SET pad = 'y'").refused(2, "alter-refused")
+    script = """ALTER TABLE t ADD PARTITION (PARTITION p2 VALUES LESS THAN (2000000));
+        UPDATE t SET pad = 'y' WHERE id = 1"""
+    alter_file(cluster, "small.sql", script).expect(0)
+    assert everywhere(cluster, "SELECT id FROM t PARTITION (p1, p2) WHERE pad = 'y'") == "1"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
 from swarmbook.components.sql.definitions import plain_indexes, table_lines
@@ -31,7 +31,13 @@ from swarmbook.phases.alter.index import ONLINE_OPTIONS
 from swarmbook.phases.alter.progress import PendingWork
 from swarmbook.phases.alter.safety import losses, obstacle_to_copy
 from swarmbook.phases.alter.script import ScriptStatement, fingerprint, refusal_error
-from swarmbook.phases.alter.sizes import involved_size, table_size
+from swarmbook.phases.alter.sizes import (
+    involved_size,
+    looked_up_size,
+    rebuilt_partitions_size,
+    table_size,
+    tablespace_ids,
+)
 
 _INSTANT_OPTIONS = "ALGORITHM=INSTANT"
 #: The options that are tried for a table change, fastest first.
@@ -48,6 +54,7 @@ class Analysis:
     Args:
         size: The size in bytes of the tables that it involves.
         reads_rows: Whether its duration may depend on that size.
+        partial_size: The bytes that it reads or copies, if the server has shown that they are only a part of ``size``.
         options: The options with which a table change alters only metadata; empty if there are none.
         losses: The data that it deletes, in words.
         obstacle: Why the table cannot be changed through a copy; empty if it can.
@@ -65,6 +72,7 @@ class Analysis:
     item: ScriptStatement
     size: int = 0
     reads_rows: bool = True
+    partial_size: int | None = None
     options: str = ""
     losses: tuple[str, ...] = ()
     obstacle: str = "only ALTER TABLE can run on a copy"
@@ -77,6 +85,11 @@ class Analysis:
     changed: frozenset[SchemaObject] = frozenset()
     before: str = ""
     after: str = ""
+
+    @property
+    def touched_size(self) -> int:
+        """The bytes that the statement may read or copy."""
+        return self.size if self.partial_size is None else self.partial_size
 
 
 def _run_with_fastest_options(scratch: Scratch, change: TableChange) -> str:
@@ -205,27 +218,69 @@ def _redefined(
     return {item for item in (*before, *after) if before.get(item) != after.get(item)}
 
 
-def _analyze(scratch: Scratch, item: ScriptStatement, sizes: dict[SchemaObject, int]) -> Analysis:
+def _keeps_columns_and_keys(old: Definition | None, new: Definition | None) -> bool:
+    if old is None or new is None:
+        return False
+    old_lines = {line.removesuffix(",") for line in old.sql.split("\n") if line.startswith("  ")}
+    return old_lines <= {line.removesuffix(",") for line in new.sql.split("\n")}
+
+
+def _row_change_size(
+    scratch: Scratch, analysis: Analysis, named: Collection[SchemaObject], sizes: Mapping[SchemaObject, int]
+) -> int | None:
+    """Ask the cluster about a row change, unless it has effects that EXPLAIN does not show."""
+    if not analysis.reads_rows or any(other.kind != "TABLE" for other in named):
+        return None
+    reached = with_cascades(scratch.admin, analysis.changed) if analysis.losses else analysis.changed
+    if len(reached) != 1:
+        return None
+    return looked_up_size(scratch.cluster, analysis.item, {table: sizes.get(table, 0) for table in named})
+
+
+def _analyze(
+    scratch: Scratch, item: ScriptStatement, sizes: dict[SchemaObject, int], diverged: set[SchemaObject]
+) -> Analysis:
+    """Analyze a statement, and update ``sizes`` and ``diverged`` for the next statement.
+
+    Args:
+        diverged: The tables that earlier statements change so much that the cluster's estimates do not apply.
+    """
     before = named_definitions(scratch.admin, [item.statement.text])
     size = involved_size(scratch.admin, item, lambda table: sizes.get(table, 0))
     trigger_tables = _trigger_tables(scratch)
+    files = tablespace_ids(scratch.admin, item.change.table) if item.change else {}
     item.start_session(scratch.run)
     analysis = _analyze_table_change(scratch, item, item.change) if item.change else _analyze_other(scratch, item)
     after = named_definitions(scratch.admin, [item.statement.text])
     trigger_tables |= _trigger_tables(scratch)
     redefined = {trigger_tables.get(other, other) for other in _redefined(before, after)}
     changed = frozenset(redefined | _accessed_tables(scratch))
+    analysis = replace(analysis, size=size, changed=changed, before=fingerprint(before), after=fingerprint(after))
+
+    if item.statement.changes_rows:
+        if diverged.isdisjoint(before):
+            analysis = replace(analysis, partial_size=_row_change_size(scratch, analysis, before, sizes))
+    elif item.change and changed == {item.change.table} and changed.isdisjoint(diverged):
+        table = item.change.table
+        copied = rebuilt_partitions_size(scratch.cluster, table, files, tablespace_ids(scratch.admin, table))
+        if not _keeps_columns_and_keys(before.get(table), after.get(table)):
+            diverged.add(table)
+        elif copied is not None and item.statement.has_word("PARTITION"):
+            analysis = replace(analysis, partial_size=copied, writes_values=False)
+    else:
+        diverged.update(changed)
     if item.statement.has_word("RENAME|SELECT|PARTITION") and not item.statement.stored_object:
         # The statement may have moved the rows to any table that it names.
         moved = min(size, max(sizes.values(), default=0))
         for table in after:
             sizes[table] = max(sizes.get(table, 0), moved)
-    return replace(analysis, size=size, changed=changed, before=fingerprint(before), after=fingerprint(after))
+    return analysis
 
 
 def analyze(target: Target, state: PendingWork) -> list[Analysis]:
     """Analyze the pending statements in order, or raise UsageError for the first invalid one. Nothing is changed."""
     sizes = {item: table_size(target.server, item) for item in state.definitions if item.kind == "TABLE"}
+    diverged: set[SchemaObject] = set()
     analyses = []
     with scratch_server(target, state.definitions) as scratch:
         # The run finishes any interrupted work before its first statement.
@@ -236,7 +291,7 @@ def analyze(target: Target, state: PendingWork) -> list[Analysis]:
             copy.restore_foreign_key_names(scratch.admin)
         for item in state.items:
             try:
-                analyses.append(_analyze(scratch, item, sizes))
+                analyses.append(_analyze(scratch, item, sizes, diverged))
             except SqlFailed as error:
                 raise refusal_error(f"statement {item.number}", error.seen or "") from None
     return analyses

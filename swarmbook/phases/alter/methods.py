@@ -44,7 +44,9 @@ def _choose(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> Choice
         return Choice(COPY, refusal=f"it would give {columns} different values on each member, and {no_copy}")
     if not analysis.reads_rows:
         return Choice(INSTANT)
-    seconds = trial.expected_seconds(analysis.item.id, analysis.size) if trial else analysis.size / _REBUILD_BYTES_PER_S
+    seconds = analysis.touched_size / _REBUILD_BYTES_PER_S
+    if trial:
+        seconds = trial.expected_seconds(analysis.item.id, analysis.size)
     pause_s = round_up(seconds)
     if pause_s <= max_pause_s:
         return Choice(DIRECT, pause_s)

@@ -153,7 +153,7 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
                 return SchemaChange(state)
             target.require_writable()
             analyses = [_with_cluster_obstacle(target, state, analysis) for analysis in analyze(target, state)]
-            sizes = [analysis.size for analysis in analyses if analysis.reads_rows or analysis.volatile_columns]
+            sizes = [analysis.touched_size for analysis in analyses if analysis.reads_rows or analysis.volatile_columns]
             target.require_capacity(max(sizes, default=0))
             return SchemaChange(state, analyses, load_trial(book, state))
 

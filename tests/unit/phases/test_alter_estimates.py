@@ -1,0 +1,63 @@
+"""The server decides how much of a table a statement touches."""
+
+# ruff: noqa: F811
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
+from swarmbook.phases.alter import methods
+
+from .alter_bench import bench, servers  # noqa: F401
+
+pytestmark = pytest.mark.slow
+ROWS = "INSERT INTO t SELECT seq, seq, 'x' FROM seq_1_to_20000; ANALYZE TABLE t"
+COLUMNS = "CREATE TABLE t (id INT PRIMARY KEY, n INT, pad CHAR(200), KEY (n))"
+RANGES = "PARTITION BY RANGE (id) (PARTITION p1 VALUES LESS THAN (50000), PARTITION p2 VALUES LESS THAN (60000))"
+NEW_RANGE = "ALTER TABLE t ADD PARTITION (PARTITION p3 VALUES LESS THAN (70000))"
+SPLIT = (
+    "ALTER TABLE t REORGANIZE PARTITION {} INTO (PARTITION a VALUES LESS THAN ({}), PARTITION b VALUES LESS THAN ({}))"
+)
+
+
+@pytest.fixture(autouse=True)
+def _slow_members(monkeypatch):
+    """Make a table of a few megabytes too large for the default pause."""
+    monkeypatch.setattr(methods, "_REBUILD_BYTES_PER_S", 1e6)
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        f"{NEW_RANGE}; UPDATE t SET pad = 'y' WHERE id = 1",
+        "DELETE FROM t WHERE n BETWEEN 5 AND 50",
+        "ALTER TABLE t ADD m INT; UPDATE t AS alias SET pad = '100%' WHERE id IN (1, 2)",
+        SPLIT.format("p2", 55000, 60000),
+        "ALTER TABLE t DROP PARTITION p1",
+    ],
+)
+def test_a_short_statement_on_a_large_table_is_accepted(bench, script):
+    bench.sql(f"{COLUMNS} {RANGES}; {ROWS}")
+    assert {change.seconds for change in bench.alter(script)} == {1}
+
+
+@pytest.mark.parametrize(
+    ("partitions", "script"),
+    [
+        ("", "UPDATE t SET n = 1 WHERE pad = 'y'"),
+        ("", "UPDATE t SET pad = 'y' WHERE id > 5"),
+        ("", "UPDATE t SET pad = 'y' WHERE id < LAST_INSERT_ID()"),
+        ("", "UPDATE t a JOIN t b SET b.pad = 'y' WHERE a.id = 1"),
+        ("", "ALTER TABLE t DROP KEY n; UPDATE t SET pad = 'y' WHERE n = 1"),
+        ("", "CREATE TABLE c (id INT PRIMARY KEY); RENAME TABLE t TO u, c TO t, u TO c; DELETE FROM c WHERE id > 1"),
+        (RANGES, SPLIT.format("p1", 100, 50000)),
+        (RANGES, "ALTER TABLE t REMOVE PARTITIONING"),
+        ("PARTITION BY HASH (id) PARTITIONS 2", "ALTER TABLE t ADD PARTITION PARTITIONS 1"),
+    ],
+)
+def test_a_long_statement_is_still_refused(bench, partitions, script):
+    bench.sql(f"{COLUMNS} {partitions}; {ROWS}")
+    with pytest.raises(UsageError) as refusal:
+        bench.plan(script)
+    assert refusal.value.code is Code.ALTER_REFUSED
+    assert bench.plan(script, max_pause=100)[-1].seconds > 1
