@@ -280,3 +280,15 @@ def test_a_new_partition_and_an_update_by_key_are_not_refused_for_the_size_of_th
         UPDATE t SET pad = 'y' WHERE id = 1"""
     alter_file(cluster, "small.sql", script).expect(0)
     assert everywhere(cluster, "SELECT id FROM t PARTITION (p1, p2) WHERE pad = 'y'") == "1"
+
+
+@pytest.mark.parametrize(("max_pause", "method"), [("100", "direct"), ("0", "pt-online")])
+def test_a_column_is_added_to_a_table_that_once_had_a_fulltext_index(cluster, max_pause, method):
+    sql(
+        cluster,
+        """CREATE TABLE t (id INT PRIMARY KEY, body TEXT, FULLTEXT KEY words (body));
+        INSERT INTO t VALUES (1, 'one'); ALTER TABLE t DROP KEY words""",
+    )
+    change = "ALTER TABLE t ADD seen INT, ALGORITHM=COPY"
+    cluster.book("alter", change, "--max-pause", max_pause).expect(0, method)
+    assert everywhere(cluster, "SELECT * FROM t").split() == ["1", "one", "NULL"]

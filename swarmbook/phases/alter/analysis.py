@@ -63,6 +63,7 @@ class Analysis:
         depends_on_row_order: Whether its result depends on the order of the rows in a table without a primary key.
         writes_values: Whether each member computes values for the existing rows.
         has_rows: Whether the cluster's table has rows now; only read if there are volatile columns.
+        needs_rebuild: Whether the cluster's table has rejected a fast algorithm.
         expected_table: The output of SHOW CREATE TABLE after a table change.
         changed: The objects whose definitions or rows it changes. A trigger counts as its table.
         before: The fingerprint of the objects that it names.
@@ -81,6 +82,7 @@ class Analysis:
     depends_on_row_order: bool = False
     writes_values: bool = False
     has_rows: bool = False
+    needs_rebuild: bool = False
     expected_table: str = ""
     changed: frozenset[SchemaObject] = frozenset()
     before: str = ""
@@ -90,6 +92,10 @@ class Analysis:
     def touched_size(self) -> int:
         """The bytes that the statement may read or copy."""
         return self.size if self.partial_size is None else self.partial_size
+
+    def as_rebuild(self) -> Analysis:
+        """Return the analysis for a table that rejects the fast algorithm which the temporary server accepted."""
+        return replace(self, reads_rows=True, options="", indexes={}, writes_values=True, needs_rebuild=True)
 
 
 def _run_with_fastest_options(scratch: Scratch, change: TableChange) -> str:
@@ -291,7 +297,9 @@ def analyze(target: Target, state: PendingWork) -> list[Analysis]:
             copy.restore_foreign_key_names(scratch.admin)
         for item in state.items:
             try:
-                analyses.append(_analyze(scratch, item, sizes, diverged))
+                analysis = _analyze(scratch, item, sizes, diverged)
             except SqlFailed as error:
                 raise refusal_error(f"statement {item.number}", error.seen or "") from None
+            needs_rebuild = state.journal.get(item.id, {}).get("needs_rebuild")
+            analyses.append(analysis.as_rebuild() if needs_rebuild else analysis)
     return analyses

@@ -13,6 +13,7 @@ from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.components.sql.definitions import foreign_keys, table_difference
 from swarmbook.components.sql.dependencies import child_tables_by_parent, triggers_of
 from swarmbook.components.sql.schema import SchemaObject, definition_of, has_rows
+from swarmbook.components.sql.server import SqlFailed
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.analysis import Analysis
 from swarmbook.phases.alter.comparison import has_same_row_order, row_differences
@@ -22,6 +23,13 @@ from swarmbook.phases.alter.methods import COPY, ONLINE_INDEX, VOLATILE_ADVICE
 from swarmbook.phases.alter.progress import identity_fields
 from swarmbook.phases.alter.script import current_fingerprint
 from swarmbook.phases.alter.toolkit import fill_copy
+
+#: The server's errors for an ALGORITHM or LOCK option that a table does not support.
+_UNSUPPORTED_ALGORITHM = (1845, 1846)
+
+
+class MethodRejected(Exception):
+    """The cluster's table does not support the algorithm that the temporary server chose. The table is unchanged."""
 
 
 def _stopped_error(table: SchemaObject, reason: str, code: Code) -> WorldError:
@@ -110,11 +118,26 @@ def _run_directly(target: Target, analysis: Analysis, entry: dict[str, Any]) -> 
         item.run(target.server, analysis.options)
 
 
+def _run_by_method(target: Target, analysis: Analysis, method: str, entry: dict[str, Any]) -> None:
+    item = analysis.item
+    if item.change and method == COPY:
+        _run_on_copy(target, analysis, item.change.table, entry)
+    elif item.change and method == ONLINE_INDEX:
+        build = IndexBuild(item.change.table, analysis.indexes)
+        target.write_journal_entry(item.id, **entry, **build.entry)
+        build_indexes(target, build)
+    else:
+        _run_directly(target, analysis, entry)
+
+
 def run_statement(target: Target, analysis: Analysis, method: str, replacement: int) -> None:
     """Run a statement. After an interruption, its entry in the journal tells the next run what is left.
 
     Args:
         replacement: The number of the journal's latest replacement of tables.
+
+    Raises:
+        MethodRejected: The statement needs a new plan, and the journal has recorded that for later runs.
     """
     item = analysis.item
     started = time.monotonic()
@@ -124,19 +147,26 @@ def run_statement(target: Target, analysis: Analysis, method: str, replacement: 
         "after": analysis.after,
         "changed": sorted(map(astuple, analysis.changed)),
         "replacement": replacement,
+        "needs_rebuild": analysis.needs_rebuild,
         **identity_fields(target.book, item),
         "done": False,
     }
-    if item.change and method == COPY:
-        _run_on_copy(target, analysis, item.change.table, entry)
-    elif item.change and method == ONLINE_INDEX:
-        build = IndexBuild(item.change.table, analysis.indexes)
-        target.write_journal_entry(item.id, **entry, **build.entry)
-        build_indexes(target, build)
-    else:
-        _run_directly(target, analysis, entry)
+    try:
+        _run_by_method(target, analysis, method, entry)
+    except SqlFailed as error:
+        if error.number not in _UNSUPPORTED_ALGORITHM or not (analysis.options or method == ONLINE_INDEX):
+            raise
+        target.server.rows("ROLLBACK")
+        target.server.reset_session()
+        recorded = target.journal()[item.id]
+        target.write_journal_entry(item.id, **recorded | {"needs_rebuild": True})
+        # Another method would fail on a member that already has the index.
+        if recorded.get("indexes") and IndexBuild.from_entry(recorded).has_started(target):
+            raise
+        raise MethodRejected from None
     entry["method"] = f"{method}, {time.monotonic() - started:.1f} s"
     entry["after"] = current_fingerprint(target.server, [item])
+    entry["needs_rebuild"] = False
     entry["done"] = True
     target.write_journal_entry(item.id, **entry)
     target.server.rows("COMMIT")

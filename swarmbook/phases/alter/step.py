@@ -6,8 +6,10 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from swarmbook.base.errors import WorldError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.secrets import mask
+from swarmbook.book.approval import enforced_plan
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.galera.comparison import compare_contents, compare_schemas
@@ -19,12 +21,13 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.alter.analysis import Analysis, analyze
 from swarmbook.phases.alter.copy import TableCopy
-from swarmbook.phases.alter.execution import finish_copy, run_statement
+from swarmbook.phases.alter.execution import MethodRejected, finish_copy, run_statement
 from swarmbook.phases.alter.index import build_indexes
 from swarmbook.phases.alter.methods import DIRECT, INSTANT, ONLINE_INDEX, Choice, choose_methods, round_up
 from swarmbook.phases.alter.progress import PendingWork, pending_work
 from swarmbook.phases.alter.script import ScriptStatement, current_fingerprint, refusal_error
 from swarmbook.phases.alter.trial import Trial, load_trial
+from swarmbook.render.changes import sentence
 
 #: The longest table name for which `_NAME_new` and `_NAME_old` fit into MariaDB's limit of 64 characters.
 _MAX_COPY_TABLE_NAME_LENGTH = 59
@@ -92,10 +95,10 @@ def _planned_change(seen: SchemaChange, analysis: Analysis, choice: Choice) -> C
     )
 
 
-def _tables_to_compare(target: Target, seen: SchemaChange, methods: dict[str, str]) -> list[str]:
+def _tables_to_compare(target: Target, analyses: Sequence[Analysis], methods: dict[str, str]) -> list[str]:
     """List the tables for which each member computes values itself, and those that an earlier run has not compared."""
-    tables = set(seen.state.journal.get(_COMPARISON_ID, {}).get("tables", ()))
-    for analysis in seen.analyses:
+    tables = set(target.journal().get(_COMPARISON_ID, {}).get("tables", ()))
+    for analysis in analyses:
         item = analysis.item
         is_quick = methods[item.id] == INSTANT and analysis.size <= _MAX_COMPARED_BYTES
         if item.change and analysis.writes_values and (is_quick or methods[item.id] == DIRECT):
@@ -103,7 +106,8 @@ def _tables_to_compare(target: Target, seen: SchemaChange, methods: dict[str, st
     return sorted(tables)
 
 
-def _compare_members(target: Target, tables: list[str]) -> list[Check]:
+def _compare_members(target: Target) -> list[Check]:
+    tables = target.journal()[_COMPARISON_ID]["tables"]
     checks = compare_schemas(target.book)
     if tables:
         checks += compare_contents(target.book, tables)
@@ -126,6 +130,37 @@ def _finish_interrupted_work(target: Target, state: PendingWork) -> None:
         if item.id in (*state.unfinished_copies, *state.unfinished_indexes):
             after = current_fingerprint(target.server, [item])
             target.write_journal_entry(item.id, **target.journal()[item.id] | {"after": after})
+
+
+def _plan_again(target: Target, seen: SchemaChange, analysis: Analysis) -> str:
+    """Choose and record another method for a statement, within the pause that the user has accepted."""
+    book = target.book
+
+    def stopped_error(reason: str) -> WorldError:
+        explanation = f"the table must be rebuilt, which the temporary server did not show; {reason}"
+        return WorldError("the table was not changed", seen=explanation, code=Code.ALTER_REFUSED)
+
+    if enforced_plan() is not None:
+        raise stopped_error("make a new plan, because the saved plan has another method")
+    try:
+        (choice,) = choose_methods([analysis], seen.trial, book.params.alter_max_pause)
+    except UsageError as refusal:
+        raise stopped_error(f"{refusal.seen}; {refusal.next}") from None
+    target.require_capacity(analysis.touched_size)
+    planned = _planned_change(seen, analysis, choice)
+    book.transcript.record_plan(ChangeSchema.name, [(planned, sentence(planned))])
+    tables = _tables_to_compare(target, [analysis], {analysis.item.id: choice.method})
+    target.write_journal_entry(_COMPARISON_ID, tables=tables)
+    return choice.method
+
+
+def _run_or_plan_again(target: Target, seen: SchemaChange, analysis: Analysis, method: str) -> None:
+    replacement = latest_replacement(seen.state.journal)
+    try:
+        run_statement(target, analysis, method, replacement)
+    except MethodRejected:
+        rebuild = analysis.as_rebuild()
+        run_statement(target, rebuild, _plan_again(target, seen, rebuild), replacement)
 
 
 def _outcome(seen: SchemaChange, item: ScriptStatement) -> str:
@@ -196,15 +231,14 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         statements = [*seen.state.applied, *seen.state.items]
         sets_time_zone = any("time_zone" in setting.lower() for setting in statements[-1].settings)
         with open_target(book) as target, time_zones_restored(target) if sets_time_zone else contextlib.nullcontext():
-            tables = _tables_to_compare(target, seen, methods)
+            tables = _tables_to_compare(target, seen.analyses, methods)
             target.write_journal_entry(_COMPARISON_ID, tables=tables)
             _finish_interrupted_work(target, seen.state)
             for id in seen.state.outdated:
                 target.delete_journal_entry(id)
-            replacement = latest_replacement(seen.state.journal)
             for count, analysis in enumerate(seen.analyses, len(seen.state.applied)):
                 try:
-                    run_statement(target, analysis, methods[analysis.item.id], replacement)
+                    _run_or_plan_again(target, seen, analysis, methods[analysis.item.id])
                 except WorldError as error:
                     command = "the command without --again" if wanted.alter_again else "the command"
                     raise WorldError(
@@ -214,7 +248,7 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
                         next=f"fix the cause, and repeat {command}, which cleans up and continues with this statement",
                         code=error.code,
                     ) from None
-            comparison = _compare_members(target, tables)
+            comparison = _compare_members(target)
             return SchemaChange(pending_work(target), ran=frozenset(methods), comparison=comparison)
 
     def verify(self, wanted: Params, seen: SchemaChange | None) -> list[Check]:

@@ -1,12 +1,13 @@
-"""The server decides how much of a table a statement touches."""
+"""The server decides how much of a table a statement touches, and whether a change is instant."""
 
 # ruff: noqa: F811
 
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
-from swarmbook.phases.alter import methods
+from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.phases.alter import methods, step
+from swarmbook.phases.alter.methods import DIRECT, INSTANT
 
 from .alter_bench import bench, servers  # noqa: F401
 
@@ -18,6 +19,9 @@ NEW_RANGE = "ALTER TABLE t ADD PARTITION (PARTITION p3 VALUES LESS THAN (70000))
 SPLIT = (
     "ALTER TABLE t REORGANIZE PARTITION {} INTO (PARTITION a VALUES LESS THAN ({}), PARTITION b VALUES LESS THAN ({}))"
 )
+HIDDEN_COLUMN = """CREATE TABLE t (id INT PRIMARY KEY, body TEXT, FULLTEXT KEY words (body));
+    INSERT INTO t VALUES (1, 'one'); ALTER TABLE t DROP KEY words"""
+ADD_COLUMN = "INSERT INTO t (id) VALUES (2); ALTER TABLE t ADD seen INT, ALGORITHM=COPY; UPDATE t SET seen = id"
 
 
 @pytest.fixture(autouse=True)
@@ -61,3 +65,30 @@ def test_a_long_statement_is_still_refused(bench, partitions, script):
         bench.plan(script)
     assert refusal.value.code is Code.ALTER_REFUSED
     assert bench.plan(script, max_pause=100)[-1].seconds > 1
+
+
+def test_a_statement_is_planned_again_if_the_real_table_rejects_its_method(bench):
+    bench.sql(HIDDEN_COLUMN)
+    assert bench.alter(ADD_COLUMN)[1].method == INSTANT
+    assert bench.sql("SELECT seen FROM t").split() == ["1", "2"]
+    (_, [(change, _)]), _ = bench.book.transcript.record_plan.call_args
+    assert change.method == DIRECT
+    assert bench.alter(ADD_COLUMN) == []
+
+
+def test_a_saved_plan_does_not_cover_another_method(bench, monkeypatch):
+    bench.sql(HIDDEN_COLUMN)
+    monkeypatch.setattr(step, "enforced_plan", object)
+    with pytest.raises(WorldError) as failure:
+        bench.alter(ADD_COLUMN)
+    assert failure.value.code is Code.ALTER_REFUSED
+    assert [change.method for change in bench.alter(ADD_COLUMN)] == [DIRECT, DIRECT]
+
+
+def test_the_new_method_must_keep_to_the_accepted_pause(bench):
+    bench.sql(f"{HIDDEN_COLUMN}; CREATE TRIGGER x BEFORE DELETE ON t FOR EACH ROW DO 1")
+    script = "ALTER TABLE t ADD seen INT"
+    with pytest.raises(WorldError) as failure:
+        bench.alter(script, max_pause=0)
+    assert failure.value.code is Code.ALTER_REFUSED
+    assert [change.method for change in bench.alter(script)] == [DIRECT]
