@@ -292,3 +292,58 @@ def test_a_column_is_added_to_a_table_that_once_had_a_fulltext_index(cluster, ma
     change = "ALTER TABLE t ADD seen INT, ALGORITHM=COPY"
     cluster.book("alter", change, "--max-pause", max_pause).expect(0, method)
     assert everywhere(cluster, "SELECT * FROM t").split() == ["1", "one", "NULL"]
+
+
+def test_a_continued_file_keeps_its_last_insert_id_and_its_variables(cluster):
+    sql(
+        cluster,
+        """CREATE TABLE role (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(20));
+        CREATE TABLE permission (name VARCHAR(20) PRIMARY KEY, role INT NOT NULL);
+        INSERT INTO permission VALUES ('export', 99)""",
+    )
+    script = """SET @name = 'export'; BEGIN; INSERT INTO role (name) VALUES ('auditor');
+        INSERT INTO permission VALUES (@name, LAST_INSERT_ID()); COMMIT;"""
+    alter_file(cluster, "auditor.sql", script).refused(3, "1062")
+    sql(cluster, "DELETE FROM permission")
+    alter_file(cluster, "auditor.sql", script).expect(0)
+    assert everywhere(cluster, "SELECT id FROM role; SELECT * FROM permission").split() == ["1", "export", "1"]
+
+
+def test_a_file_is_not_continued_if_a_variable_would_have_another_value(cluster):
+    sql(cluster, SMALL)
+    script = "SET @n = (SELECT SUM(n) FROM t); UPDATE t SET n = n + 1; INSERT INTO t VALUES (2, @n)"
+    alter_file(cluster, "sum.sql", script).refused(3, "1062")
+    sql(cluster, "UPDATE t SET id = 3 WHERE id = 2")
+    alter_file(cluster, "sum.sql", script).refused(2, "alter-refused", "statement 3")
+    assert everywhere(cluster, "SELECT id, n FROM t").split() == ["1", "2", "3", "3"]
+
+
+def test_call_and_execute_need_destroy_and_an_accepted_pause(cluster):
+    sql(cluster, "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)")
+    script = """SET @old = @@foreign_key_checks, foreign_key_checks = 0;
+DELIMITER //
+CREATE PROCEDURE upgrade() BEGIN ALTER TABLE t ADD n INT; INSERT INTO t () VALUES (); INSERT INTO t () VALUES (); END //
+DELIMITER ;
+CALL upgrade();
+DROP PROCEDURE upgrade;
+SET @sql = CONCAT('ALTER TABLE t ADD ', 'm INT DEFAULT 7');
+PREPARE p FROM @sql; EXECUTE p; DEALLOCATE PREPARE p;
+SET foreign_key_checks = @old;
+ALTER TABLE t MODIFY n BIGINT;
+UPDATE t SET n = m + @old;
+"""
+    alter_file(cluster, "upgrade.sql", script, "--yes").refused(2, "alter-refused", "--max-pause")
+    alter_file(cluster, "upgrade.sql", script, "--max-pause", "2").refused(2, "DESTROY")
+    cluster.book("backup").expect(0)
+    alter_file(cluster, "upgrade.sql", script, "--try").expect(0)
+    alter_file(cluster, "upgrade.sql", script, "--max-pause", "60", "--yes").expect(0)
+    assert everywhere(cluster, "SELECT id, n FROM t").split() == ["1", "8", "2", "8"]
+    cluster.book("verify", "--deep").expect(0)
+
+
+def test_a_copy_uses_the_settings_of_the_file(cluster):
+    sql(cluster, SMALL)
+    script = """SET @zone = '+09:00'; SET time_zone = @zone, sql_mode = 'ANSI_QUOTES';
+        ALTER TABLE "t" MODIFY "n" BIGINT, ADD since TIMESTAMP NULL DEFAULT '2026-01-01 09:00'"""
+    alter_file(cluster, "zone.sql", script, *ONLINE).expect(0, "pt-online")
+    assert everywhere(cluster, "SELECT DISTINCT HOUR(since) FROM t") == "0"

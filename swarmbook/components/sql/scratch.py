@@ -91,7 +91,7 @@ class Scratch:
 
     def prepare(self, statement: Statement) -> None:
         """Check a statement without running it, because its success may depend on rows."""
-        self.run(f"PREPARE checked FROM x'{statement.data.hex()}'".encode())
+        self.run(f"PREPARE swarmbook_checked FROM x'{statement.data.hex()}'".encode())
 
     def take_accesses(self) -> list[Access]:
         """Return the privileges that were needed so far, and revoke them."""

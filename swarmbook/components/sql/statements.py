@@ -62,8 +62,12 @@ class Statement:
 
     def has_word(self, word: str) -> bool:
         """Tell whether a keyword occurs outside strings, quoted names and comments."""
+        return bool(self.search(rf"\b(?:{word})\b"))
+
+    def search(self, pattern: str) -> re.Match[str] | None:
+        """Find a pattern outside strings, quoted names and comments."""
         code = substitute(f"{self.quoted}|{COMMENT}", " ", f"{self.text}\n")
-        return bool(re.search(rf"\b(?:{word})\b", code, re.I))
+        return re.search(pattern, code, re.I)
 
     @property
     def stored_object(self) -> re.Match[str] | None:

@@ -17,7 +17,7 @@ from swarmbook.components.sql.dependencies import (
 from swarmbook.components.sql.schema import Definition, SchemaObject, has_rows
 from swarmbook.components.sql.scratch import Scratch, scratch_server
 from swarmbook.components.sql.server import SqlFailed
-from swarmbook.components.sql.statements import SYSTEM_DATABASES
+from swarmbook.components.sql.statements import SYSTEM_DATABASES, Statement
 from swarmbook.components.sql.table_change import (
     TableChange,
     TableLayout,
@@ -30,7 +30,8 @@ from swarmbook.phases.alter.copy import obstacle_to_renaming_keys
 from swarmbook.phases.alter.index import ONLINE_OPTIONS
 from swarmbook.phases.alter.progress import PendingWork
 from swarmbook.phases.alter.safety import losses, obstacle_to_copy
-from swarmbook.phases.alter.script import ScriptStatement, fingerprint, refusal_error
+from swarmbook.phases.alter.script import ScriptStatement, errors_without_values, fingerprint, refusal_error
+from swarmbook.phases.alter.session import replay_preceding, run_session_statement, start_session
 from swarmbook.phases.alter.sizes import (
     involved_size,
     looked_up_size,
@@ -44,6 +45,15 @@ _INSTANT_OPTIONS = "ALGORITHM=INSTANT"
 _FAST_OPTIONS = (_INSTANT_OPTIONS, ONLINE_OPTIONS, "ALGORITHM=NOCOPY")
 #: The statements that never read rows. DROP INDEX is a table change.
 _METADATA_ONLY = r"DROP (?!INDEX)|RENAME |TRUNCATE |(CREATE (OR REPLACE )?|ALTER )SEQUENCE"
+#: These values describe a session's previous statement, which is often swarmbook's entry in the journal.
+_PREVIOUS_RESULT = r"\b(ROW_COUNT|FOUND_ROWS)\s*\(|@@(\w+\.)?(warning|error)_count\b"
+_USER_VARIABLE = r"(?<!@)@(?!@)"
+#: The errors of CALL that do not depend on rows: invalid syntax, an unknown procedure, and wrong arguments.
+_INVALID_CALL = (1064, 1305, 1318)
+#: The errors of the client after a timeout or a lost connection.
+_LOST_CONNECTION = (0, 2006, 2013)
+#: This exceeds the default of ``alter_max_pause``, so the user must accept the pause of CALL and EXECUTE.
+_UNKNOWN_EFFECT_PAUSE_S = 2
 _TRIGGER_TABLES_QUERY = "SELECT TRIGGER_SCHEMA, TRIGGER_NAME, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS"
 
 
@@ -55,6 +65,7 @@ class Analysis:
         size: The size in bytes of the tables that it involves.
         reads_rows: Whether its duration may depend on that size.
         partial_size: The bytes that it reads or copies, if the server has shown that they are only a part of ``size``.
+        min_pause_s: The shortest pause that the user must accept.
         options: The options with which a table change alters only metadata; empty if there are none.
         losses: The data that it deletes, in words.
         obstacle: Why the table cannot be changed through a copy; empty if it can.
@@ -66,6 +77,7 @@ class Analysis:
         needs_rebuild: Whether the cluster's table has rejected a fast algorithm.
         expected_table: The output of SHOW CREATE TABLE after a table change.
         changed: The objects whose definitions or rows it changes. A trigger counts as its table.
+        is_provisional: Whether it follows CALL or EXECUTE, which may have another effect on the real rows.
         before: The fingerprint of the objects that it names.
         after: Their fingerprint after the statement.
     """
@@ -74,6 +86,7 @@ class Analysis:
     size: int = 0
     reads_rows: bool = True
     partial_size: int | None = None
+    min_pause_s: int = 0
     options: str = ""
     losses: tuple[str, ...] = ()
     obstacle: str = "only ALTER TABLE can run on a copy"
@@ -85,6 +98,7 @@ class Analysis:
     needs_rebuild: bool = False
     expected_table: str = ""
     changed: frozenset[SchemaObject] = frozenset()
+    is_provisional: bool = False
     before: str = ""
     after: str = ""
 
@@ -161,6 +175,9 @@ def _analyze_table_change(scratch: Scratch, item: ScriptStatement, change: Table
         lost.append("deletes the rows that violate the new definition")
     added = added_columns(old, new, change.clauses)
     volatile = tuple(column.name for column in added if has_volatile_default(scratch.admin, table, column))
+    if volatile and item.statement.search(_USER_VARIABLE):
+        reason = f"neither the other members nor a copy have the variable that fills {volatile[0]}; use UPDATE"
+        raise refusal_error(f"statement {item.number}", reason)
     # NOCOPY may build an index, so it is instant only if the definition gains nothing.
     only_drops = set(table_lines(new.sql)) <= set(table_lines(old.sql)) and not added
     instant = options == _INSTANT_OPTIONS or bool(options and only_drops)
@@ -240,7 +257,7 @@ def _row_change_size(
     reached = with_cascades(scratch.admin, analysis.changed) if analysis.losses else analysis.changed
     if len(reached) != 1:
         return None
-    return looked_up_size(scratch.cluster, analysis.item, {table: sizes.get(table, 0) for table in named})
+    return looked_up_size(scratch, analysis.item, {table: sizes.get(table, 0) for table in named})
 
 
 def _analyze(
@@ -255,7 +272,6 @@ def _analyze(
     size = involved_size(scratch.admin, item, lambda table: sizes.get(table, 0))
     trigger_tables = _trigger_tables(scratch)
     files = tablespace_ids(scratch.admin, item.change.table) if item.change else {}
-    item.start_session(scratch.run)
     analysis = _analyze_table_change(scratch, item, item.change) if item.change else _analyze_other(scratch, item)
     after = named_definitions(scratch.admin, [item.statement.text])
     trigger_tables |= _trigger_tables(scratch)
@@ -283,6 +299,55 @@ def _analyze(
     return analysis
 
 
+def _analyze_unknown_effect(scratch: Scratch, item: ScriptStatement, size: int) -> Analysis:
+    """Run CALL or EXECUTE only so that later statements find its objects. It may fail for lack of rows."""
+    try:
+        with errors_without_values():
+            scratch.run(item.statement.data)
+    except SqlFailed as error:
+        if error.number in _LOST_CONNECTION or (error.number in _INVALID_CALL and item.statement.match("CALL")):
+            raise
+    scratch.run(b"COMMIT")
+    scratch.run(b"SET character_set_results = utf8mb4")
+    scratch.take_accesses()
+    return Analysis(
+        item,
+        size=size,
+        min_pause_s=_UNKNOWN_EFFECT_PAUSE_S,
+        losses=("has an unknown effect",),
+        obstacle="its effect is unknown",
+    )
+
+
+def _require_own_result(number: int, statement: Statement) -> None:
+    if not statement.stored_object and (found := statement.search(_PREVIOUS_RESULT)):
+        raise refusal_error(f"statement {number}", f"{found[0].rstrip('( ')} is supported only in a stored program")
+
+
+def _try_preceding(scratch: Scratch, item: ScriptStatement) -> None:
+    for number, statement in item.preceding.items():
+        _require_own_result(number, statement)
+        try:
+            run_session_statement(scratch.run, statement)
+        except SqlFailed as error:
+            # The text of a prepared statement may depend on rows.
+            if not statement.match(r"(\w+ )?PREPARE\b"):
+                raise refusal_error(f"statement {number}", error.seen or "") from None
+    scratch.run(b"SET character_set_results = utf8mb4")
+    scratch.take_accesses()
+
+
+def _require_supported(scratch: Scratch, item: ScriptStatement) -> None:
+    where = f"statement {item.number}"
+    statement = item.statement
+    _require_own_result(item.number, statement)
+    ((engine, charset),) = scratch.limited.rows("SELECT @@default_storage_engine, @@character_set_client")
+    if engine != "InnoDB":
+        raise refusal_error(where, f"the session's default engine is {engine}, which Galera does not replicate")
+    if not (statement.changes_rows or statement.data.isascii() or charset.startswith("utf8")):
+        raise refusal_error(where, f"it is written in UTF-8, but the session's character set is {charset}")
+
+
 def analyze(target: Target, state: PendingWork) -> list[Analysis]:
     """Analyze the pending statements in order, or raise UsageError for the first invalid one. Nothing is changed."""
     sizes = {item: table_size(target.server, item) for item in state.definitions if item.kind == "TABLE"}
@@ -295,11 +360,24 @@ def analyze(target: Target, state: PendingWork) -> list[Analysis]:
                 scratch.admin.rows(build.statement)
         for copy in state.unfinished_copies.values():
             copy.restore_foreign_key_names(scratch.admin)
+        start_session(scratch.run, target.book.params)
+        for item in state.applied:
+            replay_preceding(scratch.run, item)
+        is_provisional = False
         for item in state.items:
+            _try_preceding(scratch, item)
+            _require_supported(scratch, item)
             try:
-                analysis = _analyze(scratch, item, sizes, diverged)
+                if item.has_unknown_effect:
+                    analysis = _analyze_unknown_effect(scratch, item, sum(sizes.values()))
+                    diverged.update(sizes)
+                else:
+                    analysis = _analyze(scratch, item, sizes, diverged)
             except SqlFailed as error:
-                raise refusal_error(f"statement {item.number}", error.seen or "") from None
-            needs_rebuild = state.journal.get(item.id, {}).get("needs_rebuild")
-            analyses.append(analysis.as_rebuild() if needs_rebuild else analysis)
+                note = "; if it needs the effect of CALL or EXECUTE, split the file there" if is_provisional else ""
+                raise refusal_error(f"statement {item.number}", f"{error.seen}{note}") from None
+            if state.journal.get(item.id, {}).get("needs_rebuild"):
+                analysis = analysis.as_rebuild()
+            analyses.append(replace(analysis, is_provisional=is_provisional))
+            is_provisional = is_provisional or item.has_unknown_effect
     return analyses

@@ -53,8 +53,8 @@ class TableCopy:
     def old(self) -> SchemaObject:
         return SchemaObject(self.table.database, f"_{self.table.name}_old")
 
-    def create(self, server: Server, item: ScriptStatement) -> None:
-        """Create the empty copy, and run the statement on it."""
+    def create(self, server: Server, session: Server, item: ScriptStatement) -> None:
+        """Create the empty copy, and run the statement on it in the script's session."""
         assert item.change is not None
         sql = definition_of(server, self.table).sql
         # Unlike the text of SHOW CREATE TABLE, LIKE keeps emoji and all digits of a FLOAT in defaults.
@@ -70,7 +70,8 @@ class TableCopy:
             clauses.append(f"AUTO_INCREMENT = {counter}")
         if clauses:
             _alter_unchecked(server, self.new, [*clauses, "ALGORITHM=COPY"])
-        replace(item, change=replace(item.change, table=self.new)).run(server)
+        replace(item, change=replace(item.change, table=self.new)).run(session)
+        server.reset_session()
 
     def new_definition(self, server: Server) -> str:
         """Return the definition that the copy will have after the swap."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from dataclasses import astuple
+from dataclasses import astuple, replace
 from typing import Any
 
 from swarmbook.base.activity import doing
@@ -13,7 +13,7 @@ from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.components.sql.definitions import foreign_keys, table_difference
 from swarmbook.components.sql.dependencies import child_tables_by_parent, triggers_of
 from swarmbook.components.sql.schema import SchemaObject, definition_of, has_rows
-from swarmbook.components.sql.server import SqlFailed
+from swarmbook.components.sql.server import Server, SqlFailed
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.analysis import Analysis
 from swarmbook.phases.alter.comparison import has_same_row_order, row_differences
@@ -22,6 +22,7 @@ from swarmbook.phases.alter.index import IndexBuild, build_indexes
 from swarmbook.phases.alter.methods import COPY, ONLINE_INDEX, VOLATILE_ADVICE
 from swarmbook.phases.alter.progress import identity_fields
 from swarmbook.phases.alter.script import current_fingerprint
+from swarmbook.phases.alter.session import session_fields
 from swarmbook.phases.alter.toolkit import fill_copy
 
 #: The server's errors for an ALGORITHM or LOCK option that a table does not support.
@@ -67,11 +68,12 @@ def _require_equal_copy(target: Target, copy: TableCopy, original: str) -> None:
         raise _stopped_error(copy.table, "; ".join(differences), Code.COPY_DIFFERS)
 
 
-def _run_on_copy(target: Target, analysis: Analysis, table: SchemaObject, entry: dict[str, Any]) -> None:
+def _run_on_copy(
+    target: Target, session: Server, analysis: Analysis, table: SchemaObject, entry: dict[str, Any]
+) -> None:
     item = analysis.item
     server = target.server
-    item.start_session(server.run)
-    time_zone = server.value("SELECT @@time_zone")
+    time_zone = session.value("SELECT CAST(@@time_zone AS BINARY)").decode()
     server.reset_session()
     original = definition_of(server, table).sql
     copy = TableCopy(table, tuple(foreign_keys(original)))
@@ -80,7 +82,7 @@ def _run_on_copy(target: Target, analysis: Analysis, table: SchemaObject, entry:
         raise _stopped_error(table, f"its copy needs the name {leftovers[0]}", Code.ALTER_REFUSED)
     target.write_journal_entry(item.id, **entry, **copy.entry)
     try:
-        copy.create(server, item)
+        copy.create(server, session, item)
         if part := table_difference(analysis.expected_table, copy.new_definition(server)):
             raise _stopped_error(table, f"its copy differs from the expected definition in {part}", Code.COPY_DIFFERS)
         fill_copy(target, copy, time_zone)
@@ -108,32 +110,38 @@ def _require_same_result_on_members(target: Target, analysis: Analysis, table: S
         raise _stopped_error(table, reason, Code.ALTER_REFUSED)
 
 
-def _run_directly(target: Target, analysis: Analysis, entry: dict[str, Any]) -> None:
+def _run_directly(target: Target, session: Server, analysis: Analysis, entry: dict[str, Any]) -> None:
     item = analysis.item
     if item.change:
         _require_same_result_on_members(target, analysis, item.change.table)
     target.write_journal_entry(item.id, **entry)
-    target.server.rows("BEGIN")  # Use one transaction, so that a row change and its journal entry commit together.
+    if item.statement.changes_rows:
+        # Use one transaction, so that a row change and its journal entry commit together.
+        session.rows("START TRANSACTION")
     with doing(target.node, f"statement {item.number}"):
-        item.run(target.server, analysis.options)
+        item.run(session, analysis.options)
 
 
-def _run_by_method(target: Target, analysis: Analysis, method: str, entry: dict[str, Any]) -> None:
+def _run_by_method(target: Target, session: Server, analysis: Analysis, method: str, entry: dict[str, Any]) -> None:
     item = analysis.item
+    if item.change and analysis.is_provisional and current_fingerprint(target.server, [item]) != analysis.before:
+        reason = "an earlier CALL or EXECUTE had another effect than in the temporary server, so it needs a new plan"
+        raise _stopped_error(item.change.table, reason, Code.ALTER_REFUSED)
     if item.change and method == COPY:
-        _run_on_copy(target, analysis, item.change.table, entry)
+        _run_on_copy(target, session, analysis, item.change.table, entry)
     elif item.change and method == ONLINE_INDEX:
         build = IndexBuild(item.change.table, analysis.indexes)
         target.write_journal_entry(item.id, **entry, **build.entry)
         build_indexes(target, build)
     else:
-        _run_directly(target, analysis, entry)
+        _run_directly(target, session, analysis, entry)
 
 
-def run_statement(target: Target, analysis: Analysis, method: str, replacement: int) -> None:
+def run_statement(target: Target, session: Server, analysis: Analysis, method: str, replacement: int) -> None:
     """Run a statement. After an interruption, its entry in the journal tells the next run what is left.
 
     Args:
+        session: The script's session on the writer.
         replacement: The number of the journal's latest replacement of tables.
 
     Raises:
@@ -149,15 +157,14 @@ def run_statement(target: Target, analysis: Analysis, method: str, replacement: 
         "replacement": replacement,
         "needs_rebuild": analysis.needs_rebuild,
         **identity_fields(target.book, item),
+        **session_fields(session),
         "done": False,
     }
     try:
-        _run_by_method(target, analysis, method, entry)
+        _run_by_method(target, session, analysis, method, entry)
     except SqlFailed as error:
         if error.number not in _UNSUPPORTED_ALGORITHM or not (analysis.options or method == ONLINE_INDEX):
             raise
-        target.server.rows("ROLLBACK")
-        target.server.reset_session()
         recorded = target.journal()[item.id]
         target.write_journal_entry(item.id, **recorded | {"needs_rebuild": True})
         # Another method would fail on a member that already has the index.
@@ -168,5 +175,6 @@ def run_statement(target: Target, analysis: Analysis, method: str, replacement: 
     entry["after"] = current_fingerprint(target.server, [item])
     entry["needs_rebuild"] = False
     entry["done"] = True
-    target.write_journal_entry(item.id, **entry)
-    target.server.rows("COMMIT")
+    entry |= session_fields(session)
+    replace(target, server=session).write_journal_entry(item.id, **entry)
+    session.rows("COMMIT")

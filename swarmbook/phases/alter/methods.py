@@ -47,7 +47,7 @@ def _choose(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> Choice
     seconds = analysis.touched_size / _REBUILD_BYTES_PER_S
     if trial:
         seconds = trial.expected_seconds(analysis.item.id, analysis.size)
-    pause_s = round_up(seconds)
+    pause_s = max(round_up(seconds), analysis.min_pause_s)
     if pause_s <= max_pause_s:
         return Choice(DIRECT, pause_s)
     if analysis.indexes:

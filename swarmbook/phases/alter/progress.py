@@ -9,7 +9,7 @@ from typing import Any
 from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import involved_definitions
 from swarmbook.components.sql.replacements import canonical, replaced_since, whole_database
-from swarmbook.components.sql.schema import Definition, SchemaObject
+from swarmbook.components.sql.schema import Definition, SchemaObject, objects_of
 from swarmbook.components.sql.statements import names_in
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.copy import TableCopy
@@ -22,6 +22,7 @@ from swarmbook.phases.alter.script import (
     refusal_error,
     script_file,
 )
+from swarmbook.phases.alter.session import continuation_error
 
 
 @dataclass(frozen=True)
@@ -30,6 +31,7 @@ class PendingWork:
 
     Args:
         applied: The statements that have been applied.
+        entries: The journal's entry for each applied statement, by the statement's ID.
         items: The statements to run.
         repeated: The IDs of the ``items`` that the journal already has, if ``alter_again`` is set.
         outdated: The IDs of the entries to delete, because the change starts from its first statement again.
@@ -40,6 +42,7 @@ class PendingWork:
 
     journal: Mapping[str, Any]
     applied: list[ScriptStatement]
+    entries: Mapping[str, Mapping[str, Any]]
     items: list[ScriptStatement]
     repeated: frozenset[str]
     outdated: frozenset[str]
@@ -77,7 +80,19 @@ def _similar_entries(book: Book, journal: Mapping[str, Any]) -> dict[str, str]:
     return similar
 
 
+def _entries(book: Book, journal: Mapping[str, Any], items: list[ScriptStatement]) -> dict[str, Mapping[str, Any]]:
+    """Return each statement's entry by the statement's ID. The journal may have the entry under another ID."""
+    similar = _similar_entries(book, journal)
+    entries = {}
+    for item in items:
+        id = item.id if item.id in journal else similar.get(item.released_id, "")
+        entries[item.id] = journal.get(id, {})
+    return entries
+
+
 def _is_applied(target: Target, item: ScriptStatement, entry: Mapping[str, Any], *, alone: bool) -> bool:
+    if item.has_unknown_effect:
+        return bool(entry["done"])
     # A statement from `alter_file` runs only once. A schema change given on the command line can run again if its table
     # has changed since the last run.
     if entry["done"] and (target.book.params.alter_file or item.statement.changes_rows or not alone):
@@ -95,23 +110,26 @@ def _replaced_and_kept(
 ) -> tuple[set[SchemaObject], bool]:
     """Return a statement's objects that have been replaced since it ran, and whether any of its effects may remain."""
     replaced = replaced_since(journal, entry.get("replacement", 0))
-    if "changed" in entry:
+    if "changed" in entry and not item.has_unknown_effect:
         changed = {canonical(target, SchemaObject(*fields)) for fields in entry["changed"]}
         lost = {other for other in changed if other in replaced or whole_database(other.database) in replaced}
         return lost, lost != changed
-    # Releases up to 0.4.0 did not record the objects.
     names = {name.lower() for name in (item.database, *names_in(item.statement.text))}
     in_named_database = [other for other in replaced if other.database.lower() in names]
+    if item.has_unknown_effect:
+        return set(in_named_database), True
+    # Releases up to 0.4.0 did not record the objects.
     return {other for other in in_named_database if other.kind == "DATABASE" or other.name.lower() in names}, True
 
 
-def _is_undone(target: Target, journal: Mapping[str, Any], applied: list[tuple[ScriptStatement, str]]) -> bool:
+def _is_undone(target: Target, journal: Mapping[str, Any], applied: list[ScriptStatement]) -> bool:
     """Tell whether everything that the applied statements changed has been replaced. Refuse if only a part has."""
     replaced: set[SchemaObject] = set()
     numbers = []
     has_remains = False
-    for item, id in applied:
-        lost, is_kept = _replaced_and_kept(target, journal, item, journal[id])
+    entries = _entries(target.book, journal, applied)
+    for item in applied:
+        lost, is_kept = _replaced_and_kept(target, journal, item, entries[item.id])
         has_remains = has_remains or is_kept
         if lost:
             replaced |= lost
@@ -142,9 +160,10 @@ def _count_applied(
     count = items.index(last)
     if id in builds or _is_applied(target, last, entry, alone=len(items) == 1):
         count += 1
-    applied = started if count > items.index(last) else started[:-1]
-    if _is_undone(target, journal, applied):
+    if _is_undone(target, journal, items[:count]):
         return 0
+    if last.has_unknown_effect and not entry["done"]:
+        raise continuation_error(last.number, "that statement may have run in part; check its effects first")
     may_be_another_file = target.book.params.alter_file and entry.get("path") != _external_path(target.book)
     ended_differently = any(other.get("previous_id") == id and other["done"] for other in journal.values())
     if (may_be_another_file or ended_differently) and entry["done"] and 0 < count < len(items):
@@ -154,6 +173,18 @@ def _count_applied(
             "to run all statements, add --again; to run only the rest, remove these statements",
         )
     return count
+
+
+def _needed_definitions(
+    target: Target, applied: list[ScriptStatement], remaining: list[ScriptStatement]
+) -> dict[SchemaObject, Definition]:
+    texts = [statement.text for item in remaining for statement in item.statements]
+    if remaining:
+        texts += [statement.text for item in applied for statement in item.preceding.values()]
+    # CALL and EXECUTE can use objects that the script does not name.
+    databases = {item.database for item in remaining if item.has_unknown_effect}
+    texts += [other.quoted for other in objects_of(target.server, databases)]
+    return involved_definitions(target.server, texts)
 
 
 def pending_work(target: Target, *, again: bool = False) -> PendingWork:
@@ -166,13 +197,14 @@ def pending_work(target: Target, *, again: bool = False) -> PendingWork:
     count = 0 if again else _count_applied(target, items, journal, builds)
     similar = _similar_entries(target.book, journal)
     recorded = [item.id for item in items if item.id in journal or item.released_id in similar]
-    definitions = involved_definitions(target.server, [item.statement.text for item in items[count:]])
+    definitions = _needed_definitions(target, items[:count], items[count:])
     for copy in copies.values():
         for leftover in copy.leftovers(target.server):
             definitions.pop(leftover, None)
     return PendingWork(
         journal=journal,
         applied=items[:count],
+        entries=_entries(target.book, journal, items[:count]),
         items=items[count:],
         repeated=frozenset(recorded if again else ()),
         outdated=frozenset(() if count else recorded),

@@ -2,32 +2,58 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import os
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.base.sql_text import without_row_values
 from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import named_definitions
-from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera
+from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera, with_standalone_ids
 from swarmbook.components.sql.schema import Definition, SchemaObject
-from swarmbook.components.sql.server import Server
+from swarmbook.components.sql.server import Server, SqlFailed, redact_row_values
 from swarmbook.components.sql.splitting import UnclearSection, UnterminatedStatement, split, up_section
-from swarmbook.components.sql.statements import NAME, Statement, names_in, quote, substitute
+from swarmbook.components.sql.statements import NAME, Statement, assignments, names_in, substitute
 from swarmbook.components.sql.table_change import TableChange, table_change
 from swarmbook.components.sql.target import Target
+from swarmbook.params import Params
 
 _MAX_BYTES = 1 << 20
-#: The SET statements that a script may contain. These settings reach the other members together with a schema change.
-#: With any other setting, the change could succeed on one member and fail on the rest.
-_ALLOWED_SET_PATTERN = (
-    r"SET (NAMES utf8\w*( COLLATE \w+)?|(SESSION )?(foreign_key_checks|sql_mode|time_zone)\s*=\s*('[^']*'|\w+))$"
+#: The system variables that a script may set. Each either reaches the other members together with a schema change, or
+#: does not affect one. With any other setting, the change could succeed on one member and fail on the rest.
+ALLOWED_SETTINGS = (
+    "autocommit",
+    "character_set_client",
+    "character_set_connection",
+    "character_set_results",
+    "collation_connection",
+    "default_storage_engine",
+    "foreign_key_checks",
+    "group_concat_max_len",
+    "innodb_lock_wait_timeout",
+    "max_heap_table_size",
+    "max_recursive_iterations",
+    "sort_buffer_size",
+    "sql_big_selects",
+    "sql_mode",
+    "sql_notes",
+    "sql_safe_updates",
+    "sql_warnings",
+    "storage_engine",
+    "time_zone",
+    "tmp_table_size",
+    "unique_checks",
 )
-_DEFAULT_SETTINGS = "SET NAMES utf8mb4, sql_mode = DEFAULT, time_zone = DEFAULT, foreign_key_checks = DEFAULT"
+#: The first words of SET NAMES, SET CHARSET and SET CHARACTER SET.
+_CHARSET_KEYWORDS = ("names", "charset", "character")
+_SESSION_STATEMENT = r"(SET|SELECT|DO|PREPARE|(DEALLOCATE|DROP) PREPARE)\b"
+_UNKNOWN_EFFECT = r"(CALL|EXECUTE)\b"
 _DDL = (
     r"(CREATE (OR REPLACE )?|ALTER (ONLINE |IGNORE )*|DROP |RENAME |OPTIMIZE |ANALYZE )"
     r"(TABLES?|SEQUENCE|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|((UNIQUE|FULLTEXT|SPATIAL) )?INDEX)\b|TRUNCATE "
@@ -43,7 +69,7 @@ class ScriptStatement:
         released_id: Its ID in the journal of release 0.3.0, which ignores the file's folder.
         previous_id: The ID of the statement before it; empty for the first.
         database: Its default database.
-        settings: The SET statements to run before it.
+        preceding: The statements since the previous one that change only the session, such as SET, by their number.
         change: Its parts, if it is ALTER TABLE, CREATE INDEX or DROP INDEX.
     """
 
@@ -53,21 +79,46 @@ class ScriptStatement:
     previous_id: str
     statement: Statement
     database: str
-    settings: tuple[str, ...]
+    preceding: Mapping[int, Statement]
     change: TableChange | None
 
-    def start_session(self, run: Callable[[bytes], object]) -> None:
-        """Select the statement's database and settings."""
-        # Nothing can be changed in information_schema, so it stands for "no database".
-        use = f"USE {quote(self.database or 'information_schema')}"
-        for sql in (_DEFAULT_SETTINGS, use, *self.settings):
-            run(sql.encode())
+    @property
+    def has_unknown_effect(self) -> bool:
+        """Whether it is CALL or EXECUTE."""
+        return bool(self.statement.match(_UNKNOWN_EFFECT))
 
-    def run(self, server: Server, options: str = "") -> None:
+    @property
+    def statements(self) -> list[Statement]:
+        """The preceding session statements, and then the statement itself."""
+        return [*self.preceding.values(), self.statement]
+
+    def run(self, session: Server, options: str = "") -> None:
         """Run the statement. With an ALGORITHM option, it fails instead of falling back to a slower algorithm."""
-        self.start_session(server.run)
-        server.run(replicable(self.change.statement(options) if self.change else self.statement))
-        server.reset_session()
+        if self.has_unknown_effect:
+            with errors_without_values():
+                session.run(with_standalone_ids(self.statement.data))
+        else:
+            session.run(replicable(self.change.statement(options) if self.change else self.statement))
+
+
+@contextlib.contextmanager
+def errors_without_values() -> Iterator[None]:
+    """Cut the server's messages at their first value. Procedures and variables can put rows into any message."""
+    try:
+        yield
+    except SqlFailed as error:
+        error.seen = f"{error.number} {redact_row_values(without_row_values(error.number, error.server_message))}"
+        raise
+
+
+def reads_session(statement: Statement) -> bool:
+    """Tell whether a statement names a variable or LAST_INSERT_ID()."""
+    return bool(statement.search(r"@|\bLAST_INSERT_ID\b"))
+
+
+def default_database(params: Params) -> str:
+    """Return the database in which a script begins."""
+    return params.alter_database or params.mariadb_database
 
 
 def refusal_error(where: str, seen: str, next: str = "correct the SQL, and repeat the command") -> UsageError:
@@ -133,13 +184,21 @@ def _table_change(target: Target, statement: Statement, database: str) -> TableC
     return replace(change, table=table)
 
 
+def _require_allowed_settings(number: int, statement: Statement) -> None:
+    if not statement.match(r"SET\b"):
+        return
+    for variable, _ in assignments(statement):
+        if not variable.startswith("@") and variable not in (*ALLOWED_SETTINGS, *_CHARSET_KEYWORDS):
+            raise refusal_error(f"statement {number}", f"SET {variable} is not supported here; see docs/alter.md")
+
+
 def read_script(target: Target) -> list[ScriptStatement]:
     """Read the statements that the parameters give."""
     params = target.book.params
-    database = params.alter_database or params.mariadb_database
+    database = default_database(params)
     digest = hashlib.sha256(f"{database} {_script_name(target.book)}".encode())
     released_digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
-    settings = []
+    preceding: dict[int, Statement] = {}
     items: list[ScriptStatement] = []
     for number, statement in enumerate(_statements(target.book), 1):
         # The code of an INSERT includes only its beginning.
@@ -149,11 +208,13 @@ def read_script(target: Target) -> list[ScriptStatement]:
         released_digest.update(" ".join(code.split()).encode() + rest)
         if use := statement.match(rf"USE ({NAME})$"):
             (database,) = names_in(use[1])
-        elif statement.match(_ALLOWED_SET_PATTERN):
-            settings.append(statement.text)
+            preceding[number] = statement
+        elif statement.match(_SESSION_STATEMENT):
+            _require_allowed_settings(number, statement)
+            preceding[number] = statement
         elif statement.match(r"ALTER (PROCEDURE|FUNCTION)\b"):
             raise refusal_error(f"statement {number}", "Galera does not replicate it; use CREATE OR REPLACE")
-        elif statement.match(_DDL) or statement.changes_rows or statement.stored_object:
+        elif statement.match(f"{_DDL}|{_UNKNOWN_EFFECT}") or statement.changes_rows or statement.stored_object:
             adapted = rewrite_for_galera(statement, database, target.definer)
             items.append(
                 ScriptStatement(
@@ -163,10 +224,11 @@ def read_script(target: Target) -> list[ScriptStatement]:
                     previous_id=items[-1].id if items else "",
                     statement=adapted,
                     database=database,
-                    settings=tuple(settings),
+                    preceding=preceding,
                     change=_table_change(target, adapted, database),
                 )
             )
+            preceding = {}
         elif not statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):
             # BEGIN and COMMIT are skipped, because each statement is committed separately. Anything else is refused.
             opening = " ".join(statement.code.split()[:2])[:40]

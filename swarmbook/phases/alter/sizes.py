@@ -6,9 +6,10 @@ from collections.abc import Callable, Mapping
 
 from swarmbook.components.sql.dependencies import Catalog
 from swarmbook.components.sql.schema import SchemaObject
+from swarmbook.components.sql.scratch import Scratch
 from swarmbook.components.sql.server import Server, SqlFailed
-from swarmbook.components.sql.statements import unquoted_code
-from swarmbook.phases.alter.script import ScriptStatement
+from swarmbook.components.sql.statements import quote
+from swarmbook.phases.alter.script import ScriptStatement, reads_session
 
 _STATISTICS_QUERY = (
     "SELECT DATA_LENGTH + INDEX_LENGTH FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s"
@@ -64,9 +65,11 @@ def rebuilt_partitions_size(
     return sum(sizes[name] for name in removed) if all(name in sizes for name in removed) else None
 
 
-def _looked_up_rows(cluster: Server, item: ScriptStatement) -> int | None:
+def _looked_up_rows(scratch: Scratch, item: ScriptStatement) -> int | None:
+    cluster = scratch.cluster
     try:
-        item.start_session(cluster.run)
+        cluster.rows("SET sql_mode = %s, time_zone = %s", *scratch.limited.rows("SELECT @@sql_mode, @@time_zone")[0])
+        cluster.rows(f"USE {quote(item.database or 'information_schema')}")
         steps = cluster.rows(f"EXPLAIN {item.statement.text}")
     except SqlFailed:  # For example, an earlier statement adds a column that this statement uses.
         return None
@@ -76,17 +79,16 @@ def _looked_up_rows(cluster: Server, item: ScriptStatement) -> int | None:
     return int(rows) if len(steps) == 1 and join_type in _INDEX_LOOKUPS else None
 
 
-def looked_up_size(cluster: Server, item: ScriptStatement, sizes: Mapping[SchemaObject, int]) -> int | None:
+def looked_up_size(scratch: Scratch, item: ScriptStatement, sizes: Mapping[SchemaObject, int]) -> int | None:
     """Estimate the bytes that a row change reads from these tables; None unless EXPLAIN shows one index lookup."""
-    statement = item.statement
     # These values are not known before the earlier statements have run.
-    if statement.has_word("LAST_INSERT_ID") or "@" in unquoted_code(statement.text):
+    if reads_session(item.statement):
         return None
-    rows = _looked_up_rows(cluster, item)
+    rows = _looked_up_rows(scratch, item)
     if rows is None:
         return None
     total = 0
     for table, size in sizes.items():
-        table_rows = cluster.value(_ROWS_QUERY, table.database, table.name) or 1
+        table_rows = scratch.cluster.value(_ROWS_QUERY, table.database, table.name) or 1
         total += min(size, size * rows // table_rows)
     return total

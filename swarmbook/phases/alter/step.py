@@ -9,12 +9,14 @@ from dataclasses import dataclass, replace
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.secrets import mask
+from swarmbook.base.sql_text import without_literals
 from swarmbook.book.approval import enforced_plan
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.galera.comparison import compare_contents, compare_schemas
 from swarmbook.components.sql.appliers import time_zones_restored
 from swarmbook.components.sql.replacements import latest_replacement
+from swarmbook.components.sql.server import Server, SqlFailed
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
@@ -26,6 +28,7 @@ from swarmbook.phases.alter.index import build_indexes
 from swarmbook.phases.alter.methods import DIRECT, INSTANT, ONLINE_INDEX, Choice, choose_methods, round_up
 from swarmbook.phases.alter.progress import PendingWork, pending_work
 from swarmbook.phases.alter.script import ScriptStatement, current_fingerprint, refusal_error
+from swarmbook.phases.alter.session import resume_session, run_session_statement
 from swarmbook.phases.alter.trial import Trial, load_trial
 from swarmbook.render.changes import sentence
 
@@ -74,6 +77,8 @@ def _with_cluster_obstacle(target: Target, state: PendingWork, analysis: Analysi
 def _planned_change(seen: SchemaChange, analysis: Analysis, choice: Choice) -> Change:
     item = analysis.item
     code = item.statement.code.encode(errors="ignore").decode()  # The code of an INSERT may end within a character.
+    if item.has_unknown_effect:
+        code = without_literals(code)
     text = f"{item.number}. {mask(' '.join(code.split()))[:500]}"
     basis = "estimated without a trial"
     if seen.trial:
@@ -154,13 +159,33 @@ def _plan_again(target: Target, seen: SchemaChange, analysis: Analysis) -> str:
     return choice.method
 
 
-def _run_or_plan_again(target: Target, seen: SchemaChange, analysis: Analysis, method: str) -> None:
+def _run_preceding(session: Server, item: ScriptStatement) -> None:
+    for number, statement in item.preceding.items():
+        try:
+            run_session_statement(session.run, statement)
+        except SqlFailed as error:
+            error.seen = f"statement {number}, which precedes it, failed: {error.seen}"
+            raise
+
+
+def _may_set_time_zone(item: ScriptStatement) -> bool:
+    return item.has_unknown_effect or any("time_zone" in other.text.lower() for other in item.preceding.values())
+
+
+def _run_or_plan_again(target: Target, session: Server, seen: SchemaChange, analysis: Analysis, method: str) -> None:
     replacement = latest_replacement(seen.state.journal)
     try:
-        run_statement(target, analysis, method, replacement)
+        run_statement(target, session, analysis, method, replacement)
     except MethodRejected:
         rebuild = analysis.as_rebuild()
-        run_statement(target, rebuild, _plan_again(target, seen, rebuild), replacement)
+        run_statement(target, session, rebuild, _plan_again(target, seen, rebuild), replacement)
+
+
+def _advice_after_failure(params: Params, item: ScriptStatement) -> str:
+    if item.has_unknown_effect:
+        return "fix the cause, check what this statement has already done, and put the remaining work in a new file"
+    command = "the command without --again" if params.alter_again else "the command"
+    return f"fix the cause, and repeat {command}, which cleans up and continues with this statement"
 
 
 def _outcome(seen: SchemaChange, item: ScriptStatement) -> str:
@@ -187,8 +212,12 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
             if not state.items:
                 return SchemaChange(state)
             target.require_writable()
+            if state.applied:
+                with target.connect(target.node) as session:
+                    resume_session(session, book.params, state.applied, state.items, state.entries)
             analyses = [_with_cluster_obstacle(target, state, analysis) for analysis in analyze(target, state)]
-            sizes = [analysis.touched_size for analysis in analyses if analysis.reads_rows or analysis.volatile_columns]
+            known = [analysis for analysis in analyses if not analysis.item.has_unknown_effect]
+            sizes = [analysis.touched_size for analysis in known if analysis.reads_rows or analysis.volatile_columns]
             target.require_capacity(max(sizes, default=0))
             return SchemaChange(state, analyses, load_trial(book, state))
 
@@ -229,8 +258,14 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         assert seen is not None
         methods = {change.label: change.method for change in changes if change.action is Action.ALTER}
         statements = [*seen.state.applied, *seen.state.items]
-        sets_time_zone = any("time_zone" in setting.lower() for setting in statements[-1].settings)
-        with open_target(book) as target, time_zones_restored(target) if sets_time_zone else contextlib.nullcontext():
+        sets_time_zone = any(map(_may_set_time_zone, statements))
+        with (
+            open_target(book) as target,
+            time_zones_restored(target) if sets_time_zone else contextlib.nullcontext(),
+            target.connect(target.node) as session,
+        ):
+            if seen.state.items:
+                resume_session(session, wanted, seen.state.applied, seen.state.items, seen.state.entries)
             tables = _tables_to_compare(target, seen.analyses, methods)
             target.write_journal_entry(_COMPARISON_ID, tables=tables)
             _finish_interrupted_work(target, seen.state)
@@ -238,14 +273,14 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
                 target.delete_journal_entry(id)
             for count, analysis in enumerate(seen.analyses, len(seen.state.applied)):
                 try:
-                    _run_or_plan_again(target, seen, analysis, methods[analysis.item.id])
+                    _run_preceding(session, analysis.item)
+                    _run_or_plan_again(target, session, seen, analysis, methods[analysis.item.id])
                 except WorldError as error:
-                    command = "the command without --again" if wanted.alter_again else "the command"
                     raise WorldError(
                         f"statement {analysis.item.number} did not finish; earlier statements applied: {count}",
                         where=target.node,
                         seen=error.seen,
-                        next=f"fix the cause, and repeat {command}, which cleans up and continues with this statement",
+                        next=_advice_after_failure(wanted, analysis.item),
                         code=error.code,
                     ) from None
             comparison = _compare_members(target)

@@ -29,6 +29,7 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.phases.alter.progress import PendingWork, pending_work
 from swarmbook.phases.alter.script import current_fingerprint, fingerprint, refusal_error
+from swarmbook.phases.alter.session import rebuild_session, run_session_statement
 from swarmbook.phases.alter.sizes import involved_size, table_size
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
@@ -85,7 +86,8 @@ def load_trial(book: Book, state: PendingWork) -> Trial | None:
 
 
 @contextlib.contextmanager
-def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[Server]:
+def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[tuple[Server, Server]]:
+    """Yield a session for swarmbook's queries, and another for the script."""
     host = book.fleet[node]
     image = deployed_image(book, "galera")
     folder = f"{data_folder(book.params)}/{_FOLDER}"
@@ -102,21 +104,29 @@ def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[Serv
             next="swarmbook backup PARAMS --verify",
         )
         command = ["docker", "exec", "-i", _CONTAINER, "socat", "-", f"UNIX-CONNECT:{SOCKET}"]
-        with connect_through_pipe(host, command, "the restored backup", book.params.backup_timeout, "mysql") as server:
-            yield server
+        connect = partial(
+            connect_through_pipe, host, command, "the restored backup", book.params.backup_timeout, "mysql"
+        )
+        with connect() as server, connect() as session:
+            yield server, session
     finally:
         host.run(cleanup_command(_CONTAINER, folder), check=False)
 
 
-def _measure(server: Server, state: PendingWork, setting: str) -> Trial:
+def _measure(server: Server, session: Server, state: PendingWork, setting: str) -> Trial:
     seconds: dict[str, float] = {}
     sizes: dict[str, int] = {}
     for item in state.items:
         sizes[item.id] = involved_size(server, item, partial(table_size, server))
-        started = time.monotonic()
+        if item.has_unknown_effect:
+            sizes[item.id] = sum(table_size(server, table) for table in state.definitions if table.kind == "TABLE")
         try:
+            for statement in item.preceding.values():
+                run_session_statement(session.run, statement)
+            started = time.monotonic()
             with doing(server.name, f"statement {item.number}"):
-                item.run(server)
+                item.run(session)
+                session.rows("COMMIT")
         except SqlFailed as error:
             return Trial(time.time(), setting, seconds, f"statement {item.number}: {error.seen}")
         seconds[item.id] = time.monotonic() - started
@@ -139,12 +149,13 @@ def try_on_backup(book: Book) -> CheckTable:
     node = choose_backup_source(target.agents, len(book.params.members()), target.node)
     hours = (datetime.now(timezone.utc) - snapshot.time).total_seconds() / 3600
     setting = f"snapshot {snapshot.short_id}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE_PROBE)}"
-    with book.cluster.lock(f"{book.phase}: trial"), _restored_server(book, node, snapshot) as server:
+    with book.cluster.lock(f"{book.phase}: trial"), _restored_server(book, node, snapshot) as (server, session):
         if current_fingerprint(server, state.items) != current:
             raise refusal_error(
                 f"snapshot {snapshot.short_id}", "the schema has changed since this backup", "swarmbook backup PARAMS"
             )
-        trial = _measure(server, state, setting)
+        rebuild_session(session, book.params, state.applied, state.entries)
+        trial = _measure(server, session, state, setting)
     write_atomic(_result_file(book, state), json.dumps(asdict(trial)))
     timed = (item for item in state.items if item.id in trial.seconds)
     rows = [Check(node, f"statement {item.number}", "-", f"{trial.seconds[item.id]:.2f} s", True) for item in timed]

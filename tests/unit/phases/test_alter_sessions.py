@@ -1,0 +1,213 @@
+"""A file has the result that the stock client gives, also if it is continued after a failure."""
+
+# ruff: noqa: F811
+
+import hashlib
+
+import pytest
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.components.sql.replacements import record_replacement
+from swarmbook.components.sql.schema import SchemaObject
+from swarmbook.model.change import Word
+from swarmbook.phases.alter.trial import _measure
+
+from .alter_bench import bench, servers  # noqa: F401
+
+pytestmark = pytest.mark.slow
+TABLES = """CREATE TABLE role (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(20)); INSERT INTO role VALUES (6, 'old');
+    CREATE TABLE permission (name VARCHAR(20) PRIMARY KEY, role INT, FOREIGN KEY (role) REFERENCES role (id));
+    CREATE SEQUENCE s NOCACHE;"""
+RESULT = "SELECT * FROM role; SELECT * FROM permission; SHOW CREATE TABLE role; SHOW TABLES"
+NEW_ROLE = "INSERT INTO role (name) VALUES ('auditor');"
+OBSTACLE = "INSERT INTO permission VALUES ('export', 6)"
+PROCEDURE = """DELIMITER //
+CREATE PROCEDURE upgrade(OUT added INT) BEGIN
+  SELECT 'upgrading';
+  IF NOT EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND COLUMN_NAME = 'level') THEN
+    ALTER TABLE role ADD level INT;
+  END IF;
+  INSERT INTO role (name) VALUES ('a'), ('b');
+  SET added = LAST_INSERT_ID();
+END //
+DELIMITER ;
+"""
+RESUMABLE = [
+    f"BEGIN; {NEW_ROLE} INSERT INTO permission VALUES ('export', LAST_INSERT_ID()); COMMIT;",
+    f"{NEW_ROLE} SET @id = LAST_INSERT_ID(); {NEW_ROLE} INSERT INTO permission VALUES ('export', @id);",
+    f"SELECT id INTO @id FROM role WHERE name = 'old'; {NEW_ROLE} INSERT INTO permission VALUES ('export', @id);",
+    f"""/*!40014 SET @OLD=@@FOREIGN_KEY_CHECKS, FOREIGN_KEY_CHECKS=0, @@SESSION.sql_mode = 'ANSI_QUOTES' */; {NEW_ROLE}
+    INSERT INTO "permission" VALUES ('export', 99); SET FOREIGN_KEY_CHECKS=@OLD;
+    INSERT IGNORE INTO permission VALUES ('orphan', 98);""",
+    f"""SET autocommit = 0, character_set_results = NULL, sql_mode = 'NO_BACKSLASH_ESCAPES', @`é x` = 'a\\b';
+    {NEW_ROLE} ALTER TABLE role MODIFY name VARCHAR(9);
+    INSERT INTO permission VALUES ('export', 6), (@`é x`, 6); COMMIT;""",
+    f"""PREPARE p FROM 'INSERT INTO role (name) VALUES (?)'; SET @name = 'x'; EXECUTE p USING @name;
+    {OBSTACLE}; EXECUTE p USING @name; DEALLOCATE PREPARE p;""",
+]
+OTHERS = [
+    "USE app; ALTER TABLE role -- for @ann\n ADD row_count INT; SET default_storage_engine = InnoDB; SELECT 'done';",
+    f"{PROCEDURE} CALL upgrade(@id); DROP PROCEDURE upgrade; ALTER TABLE role MODIFY level BIGINT; UPDATE role SET level = @id;",
+    """SET @sql = IF((SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_NAME = 'role'),
+      'ALTER TABLE role ADD level INT', 'SELECT 1');
+    PREPARE p FROM @sql; EXECUTE p; DROP PREPARE p; UPDATE role SET level = 1;""",
+    """SELECT CONCAT('CREATE TABLE ', name, ' (id INT PRIMARY KEY)') INTO @sql FROM role;
+    PREPARE p FROM @sql; EXECUTE p; EXECUTE IMMEDIATE 'DELETE FROM role';""",
+    f"SET @n := 0; {NEW_ROLE} UPDATE role SET name = (@n := @n + 1) ORDER BY id; INSERT INTO role VALUES (20, @n);",
+    "SET NAMES latin1; INSERT INTO role (name) VALUES ('é'); SET sql_mode = ORACLE; UPDATE role SET name = name || 'x';",
+]
+
+
+def stock_result(bench, script):
+    bench.reference.client(f"CREATE OR REPLACE DATABASE app; USE app; {TABLES}")
+    bench.reference.client(f"USE app;\n{script}")
+    return bench.reference.client(f"USE app; {RESULT}")
+
+
+def refusal_of(bench, script, **options):
+    with pytest.raises(UsageError) as refusal:
+        bench.plan(script, **options)
+    assert refusal.value.code is Code.ALTER_REFUSED
+    return refusal.value
+
+
+def interrupt(bench, script):
+    bench.sql(OBSTACLE)
+    with pytest.raises(WorldError):
+        bench.alter(script, max_pause=2)
+    bench.sql("DELETE FROM permission")
+
+
+@pytest.fixture(autouse=True)
+def _tables(bench):
+    bench.sql(TABLES)
+
+
+@pytest.mark.parametrize("script", [*RESUMABLE, *OTHERS])
+def test_a_file_has_the_result_of_the_stock_client(bench, script):
+    bench.alter(script, max_pause=2)
+    assert bench.alter(script) == []
+    assert bench.sql(RESULT) == stock_result(bench, script)
+
+
+@pytest.mark.parametrize("script", RESUMABLE)
+def test_a_continued_file_has_the_result_of_an_uninterrupted_file(bench, script):
+    interrupt(bench, script)
+    bench.alter(script, max_pause=2)
+    assert bench.sql(RESULT) == stock_result(bench, script)
+
+
+@pytest.mark.parametrize(
+    ("start", "number"),
+    [
+        (f"SET @id = (SELECT MAX(id) FROM role); {NEW_ROLE}", 3),
+        (f"SET @id = UUID_SHORT(); {NEW_ROLE}", 3),
+        ("UPDATE role SET name = (@id := id);", 2),
+        (f"{PROCEDURE} CALL upgrade(@id);", 3),
+        (f"EXECUTE IMMEDIATE 'SET foreign_key_checks = 0'; {NEW_ROLE}", 3),
+        ("INSERT INTO role VALUES (NEXTVAL(s), 'x'); SET @id = LASTVAL(s);", 2),
+    ],
+)
+def test_a_file_is_not_continued_if_its_session_cannot_be_rebuilt(bench, start, number):
+    script = f"{start} INSERT INTO permission VALUES ('export', IF(@id, 6, NULL));"
+    interrupt(bench, script)
+    assert refusal_of(bench, script, max_pause=2).where == f"statement {number}"
+
+
+@pytest.mark.parametrize(("value", "continues"), [("6", True), ("LAST_INSERT_ID()", False)])
+def test_a_file_that_an_older_release_began_continues_unless_it_needs_the_session(bench, value, continues):
+    script = f"SET time_zone = '+01:00'; {NEW_ROLE} INSERT INTO permission VALUES ('export', {value});"
+    interrupt(bench, script)
+    kept = ", ".join(
+        f"'{key}', JSON_EXTRACT(entry, '$.{key}')" for key in ("method", "before", "after", "done", "path")
+    )
+    kept += ", 'folder', '', 'released_id', ''"
+    bench.sql(f"UPDATE swarmbook.journal SET entry = JSON_OBJECT({kept}) WHERE id LIKE 'alter%'")
+    if continues:
+        assert len(bench.alter(script)) == 1
+    else:
+        assert refusal_of(bench, script).where == "statement 3"
+
+
+@pytest.mark.parametrize("script", [f"{PROCEDURE} CALL upgrade(@id)", "PREPARE p FROM 'DO 1'; EXECUTE p"])
+def test_an_unknown_effect_needs_destroy_and_an_accepted_pause(bench, script):
+    refusal_of(bench, script)
+    assert bench.plan(script, max_pause=2)[-1].word is Word.DESTROY
+
+
+def test_a_failed_call_is_not_repeated_and_its_values_are_not_recorded(bench):
+    bench.sql(
+        """DELIMITER //
+        CREATE PROCEDURE p(word TEXT) BEGIN
+          INSERT INTO role (name) VALUES (word); SELECT 1; SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = word;
+        END //""".replace("DELIMITER", "\nDELIMITER")
+    )
+    script = "SET @word = 'tulip'; CALL p(CONCAT(@word, 'tulip'))"
+    changes = bench.plan(script, max_pause=2)
+    with pytest.raises(WorldError) as failure:
+        bench.alter(script, max_pause=2)
+    journal = bench.sql("SELECT * FROM swarmbook.journal")
+    assert "tulip" not in f"{changes} {failure.value} {bench.book.transcript.mock_calls} {journal}"
+    assert refusal_of(bench, script, max_pause=2).where == "statement 2"
+    assert bench.sql("SELECT COUNT(*) FROM role") == "2"
+
+
+def test_a_table_change_is_planned_again_if_a_call_had_another_effect_on_the_real_rows(bench):
+    script = """EXECUTE IMMEDIATE 'BEGIN NOT ATOMIC IF EXISTS (SELECT 1 FROM role) THEN ALTER TABLE role ADD a INT; END IF; END';
+        ALTER TABLE role ADD b INT;"""
+    with pytest.raises(WorldError) as failure:
+        bench.alter(script, max_pause=2)
+    assert failure.value.code is Code.ALTER_REFUSED
+    assert len(bench.alter(script)) == 1
+    assert bench.sql(RESULT) == stock_result(bench, script)
+
+
+def test_a_call_does_not_count_as_applied_after_a_table_of_its_database_is_replaced(bench):
+    script = "EXECUTE IMMEDIATE 'DELETE FROM role'"
+    bench.alter(script, max_pause=2)
+    with bench.target() as target:
+        record_replacement(target, [SchemaObject("app", "role")])
+    refusal_of(bench, script, max_pause=2)
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "SET GLOBAL max_connections = 10",
+        "SET @a = 1, sql_log_bin = 0",
+        "SET @@SESSION.wsrep_on = OFF",
+        "SET default_storage_engine = MyISAM",
+        "SET STATEMENT sql_mode = '' FOR DELETE FROM role",
+        "SET @a = NEXTVAL(s)",
+        "SET @a = ROW_COUNT()",
+        "SET sql_mode = 'tulip'",
+        "CALL missing()",
+        "ALTER TABLE role ADD c INT DEFAULT (@a)",
+        "SET NAMES latin1; CREATE TABLE é (id INT PRIMARY KEY)",
+    ],
+)
+def test_an_unsupported_statement_is_refused_before_anything_runs(bench, statement):
+    refusal = refusal_of(bench, f"{NEW_ROLE} {statement}; {NEW_ROLE}", max_pause=2)
+    assert "tulip" not in str(refusal)
+
+
+def test_a_file_that_release_0_3_0_began_continues(bench):
+    first = "UPDATE role SET name = CONCAT(name, '+')"
+    id = "alter " + hashlib.sha256(f"app up.sql{first}".encode()).hexdigest()
+    unfinished = "alter " + hashlib.sha256(f"app up.sql{first}{OBSTACLE}".encode()).hexdigest()
+    bench.sql(first)
+    with bench.target() as target:
+        target.write_journal_entry(id, method="direct, 0.1 s", after="", done=True)
+        target.write_journal_entry(unfinished, method="direct", before="", after="", done=False, copying=None)
+    assert len(bench.alter(f"{first}; {OBSTACLE}")) == 1
+    assert bench.sql("SELECT name FROM role") == "old+"
+
+
+@pytest.mark.parametrize("script", [RESUMABLE[1], RESUMABLE[3], OTHERS[1]])
+def test_a_trial_keeps_the_session_between_statements(bench, script):
+    bench.plan(script, max_pause=2)
+    with bench.cluster.session() as server, bench.cluster.session() as session:
+        session.rows("USE app")
+        assert not _measure(server, session, bench.seen.state, "").error
+    assert bench.sql(RESULT) == stock_result(bench, script)
