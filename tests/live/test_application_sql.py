@@ -274,6 +274,21 @@ def test_altering_another_accounts_view_makes_it_the_applications(lab):
     assert everywhere(lab, query).split() == ["2", "app@%", "INVOKER"]
 
 
+@pytest.mark.parametrize("form", ["{}", 'EXECUTE IMMEDIATE "{}"', "SET STATEMENT sql_mode = '' FOR {}"], ids=range(3))
+def test_an_account_can_grant_only_the_roles_that_it_administers(lab, form):
+    root(
+        lab,
+        NODES[0],
+        "CREATE OR REPLACE ROLE mighty; CREATE OR REPLACE ROLE inner_role; CREATE OR REPLACE ROLE outer_role",
+    )
+    root(lab, NODES[0], "GRANT inner_role TO outer_role WITH ADMIN OPTION; GRANT outer_role TO app")
+    denied = ["GRANT mighty TO app", "REVOKE ADMIN OPTION FOR mighty FROM root@localhost", "GRANT PROXY ON app TO app"]
+    assert app(lab, *map(form.format, denied)) == [REFUSED] * 3
+    assert not app(lab, form.format("GRANT `inner_role` TO app"))
+    roles = everywhere(lab, "SELECT Role FROM mysql.roles_mapping WHERE User = 'app' ORDER BY 1")
+    assert roles.split() == ["inner_role", "outer_role"]
+
+
 def test_a_prepared_view_keeps_its_definer_in_every_execution(lab):
     prepare = "PREPARE again FROM 'CREATE VIEW IF NOT EXISTS repeated AS SELECT 1'"
     assert not app(lab, prepare, "EXECUTE again", "DROP VIEW repeated", "EXECUTE again")

@@ -18,6 +18,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include "ddl_corrections.h"
+#include "ddl_grants.h"
 #include "ddl_refusals.h"
 #include "reprepare.h"
 #include "row_settings.h"
@@ -78,6 +79,7 @@ static const char *examine(change *c, const wsrep_buffer *events, size_t count)
   /* In a stored program, the server builds its version of ALTER EVENT from memory that it has freed. */
   if (!is_statement(&c->replicated, "ALTER", "EVENT")) read_replicated(c, c->event.text);
   if (runs_only_here()) return NULL;
+  if (IS_ANY(c->replicated.verb, "GRANT", "REVOKE")) return check_grant(c);
   if ((refusal = find_refusal(c))) return refusal;
   return is_statement(&c->replicated, "ALTER", "TABLE") ? check_rows(c) : NULL;
 }
