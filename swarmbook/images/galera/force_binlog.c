@@ -11,11 +11,13 @@
     run a trigger or a function, and the other members would commit those rows.
   - It makes CREATE TABLE ... SELECT log the table's whole definition, in the character set that the event declares.
   - It makes REPLACE check the foreign keys of a system-versioned table, as the other members do.
+  - It keeps ROLLBACK TO SAVEPOINT after NEXTVAL from crashing the server.
 */
 #include <dlfcn.h>
 #include <pthread.h>
 #include <mysql/plugin_audit.h>
 #include "ddl_analysis.h"
+#include "savepoints.h"
 #include "session.h"
 #include "versioned_replace.h"
 
@@ -159,11 +161,17 @@ static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *ev
   if (ends && saved.thd == thd) restore_settings(thd);
 }
 
+static void correct_server_methods(void)
+{
+  correct_versioned_replace();
+  if (opt_bin_log) correct_savepoint_rollback();
+}
+
 static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)
 {
   static pthread_once_t first_event = PTHREAD_ONCE_INIT;
   if (!thd || !wsrep_on(thd) || wsrep_thd_is_applying(thd)) return;
-  pthread_once(&first_event, correct_versioned_replace);
+  pthread_once(&first_event, correct_server_methods);
   correct_options(thd);
   if (event_class == MYSQL_AUDIT_TABLE_CLASS) on_table_event(thd, event);
   else on_general_event(thd, event);

@@ -1,0 +1,55 @@
+/*
+  Keeps ROLLBACK TO SAVEPOINT from crashing a server with binary logs.
+
+  If the transaction wrote nothing before the savepoint, the server rolls back its binary log as a whole. That first commits the
+  pending changes of sequences, without Galera's certification, and crashes. This file discards those changes, as ROLLBACK does.
+*/
+#pragma once
+#include "ddl_analysis.h"
+#include "session.h"
+
+#if MYSQL_VERSION_ID < 110000
+#define ROLLBACK_PARAMETERS void *engine, MYSQL_THD thd, bool is_whole_transaction
+#define ROLLBACK_ARGUMENTS engine, thd, is_whole_transaction
+int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP10handlertonP3THDb");
+extern void **log_methods __asm__("binlog_hton");
+#else
+#define ROLLBACK_PARAMETERS MYSQL_THD thd, bool is_whole_transaction
+#define ROLLBACK_ARGUMENTS thd, is_whole_transaction
+int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP3THDb");
+extern void *log_methods[] __asm__("binlog_tp");
+#endif
+/* The rollback method is among the first members of the binary log's structure. */
+enum { FIRST_LOG_METHODS = 20 };
+
+MYSQL_LEX_STRING *thd_query_string(MYSQL_THD thd);
+void discard_statement_cache(MYSQL_THD thd) __asm__("_Z30wsrep_thd_binlog_stmt_rollbackP3THD");
+
+static int rolls_back_to_savepoint(MYSQL_THD thd)
+{
+  const MYSQL_LEX_STRING *text = thd_query_string(thd);
+  query q;
+  token verb;
+  if (!text->str) return 0;
+  q = query_ending_at(thd, text->str + text->length);
+  verb = read_statement(&q, text->str).verb;
+  return is(verb, "ROLLBACK") && !is_empty(find_outer(&q, verb, "TO"));
+}
+
+static int roll_back_log_safely(ROLLBACK_PARAMETERS)
+{
+  if (wsrep_on(thd) && rolls_back_to_savepoint(thd)) discard_statement_cache(thd);
+  return roll_back_log(ROLLBACK_ARGUMENTS);
+}
+
+/* Must be called once. */
+static inline void correct_savepoint_rollback(void)
+{
+  for (size_t i = 0; i < FIRST_LOG_METHODS; i++)
+    if (log_methods[i] == roll_back_log)
+    {
+      __atomic_store_n(&log_methods[i], roll_back_log_safely, __ATOMIC_RELEASE);
+      return;
+    }
+  fputs("force_binlog: ROLLBACK TO SAVEPOINT after NEXTVAL can crash this server\n", stderr);
+}
