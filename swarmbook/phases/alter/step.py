@@ -145,7 +145,8 @@ def _plan_again(target: Target, seen: SchemaChange, analysis: Analysis) -> str:
         explanation = f"the table must be rebuilt, which the temporary server did not show; {reason}"
         return WorldError("the table was not changed", seen=explanation, code=Code.ALTER_REFUSED)
 
-    if enforced_plan() is not None:
+    # A partial plan holds what was confirmed when the command started, which includes the pause.
+    if (plan := enforced_plan()) is not None and not plan.partial:
         raise stopped_error("make a new plan, because the saved plan has another method")
     try:
         (choice,) = choose_methods([analysis], seen.trial, book.params.alter_max_pause)

@@ -6,6 +6,7 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
+from swarmbook.model.plan import Plan
 from swarmbook.phases.alter import methods, step
 from swarmbook.phases.alter.methods import DIRECT, INSTANT
 
@@ -78,7 +79,7 @@ def test_a_statement_is_planned_again_if_the_real_table_rejects_its_method(bench
 
 def test_a_saved_plan_does_not_cover_another_method(bench, monkeypatch):
     bench.sql(HIDDEN_COLUMN)
-    monkeypatch.setattr(step, "enforced_plan", object)
+    monkeypatch.setattr(step, "enforced_plan", lambda: Plan("lab", {}, {}, ()))
     with pytest.raises(WorldError) as failure:
         bench.alter(ADD_COLUMN)
     assert failure.value.code is Code.ALTER_REFUSED
