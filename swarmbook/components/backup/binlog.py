@@ -35,6 +35,7 @@ _FORMAT_KIND = 15
 _ANNOTATE_KIND = 160
 _GTID_KIND = 162
 _LIST_KIND = 163
+_IGNORABLE_KIND = 28
 _ENCRYPTED_KIND = 164
 _COMPRESSED_QUERY_KIND = 165
 _STATEMENT_KINDS = (_QUERY_KIND, _COMPRESSED_QUERY_KIND, _ANNOTATE_KIND)
@@ -257,6 +258,10 @@ class Reader:
                 raise InvalidStream(f"{name} ends in the middle of an event")
             head = yield _EVENT_HEADER.size
             timestamp, kind, server, length, _, _ = _EVENT_HEADER.unpack(head)
+            # An applier logs this event for a fragment of a streaming transaction. It has no contents and no checksum.
+            if kind == _IGNORABLE_KIND and length == _EVENT_HEADER.size:
+                remaining -= length
+                continue
             if not _EVENT_HEADER.size + _CHECKSUM_SIZE <= length <= remaining:
                 raise InvalidStream(f"{name} has an event of {length:,} bytes, but only {remaining:,} bytes remain")
             remaining -= length
