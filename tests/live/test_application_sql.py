@@ -34,6 +34,7 @@ def lab(request, make_lab):
         with_endpoint=True,
         endpoint_writer_port=WRITER,
         mariadb_version=request.param,
+        mariadb_binlog_days=int(os.environ.get("SWARMBOOK_TEST_BINLOG_DAYS", "0")),
         mariadb_settings=["wsrep_slave_threads=8"],
     )
     made.ensure_built()

@@ -141,6 +141,12 @@ def test_only_the_selected_transactions_are_kept_in_chunks_of_any_size(size: int
     assert kept_events(size, after=5, through=7) == FORMAT + transaction(6, 100) + FORMAT + transaction(7, 103)
 
 
+def test_the_empty_event_of_a_streaming_transaction_is_skipped() -> None:
+    empty = struct.pack("<IBIIIH", 0, 28, 0, 19, 0, 0)
+    stream = tar_of(binlog_000001=log(transaction(5), empty, transaction(6), empty))
+    assert kept_events(7, stream) == FORMAT + transaction(5) + transaction(6)
+
+
 @given(st.integers(1, 3000))
 def test_the_events_of_other_domains_are_not_kept(size: int) -> None:
     local = transaction(80, domain=9) + query(b"local")
