@@ -363,7 +363,7 @@ class Params(BaseModel):
     )
     mariadb_binlog_days: int = _param(
         0,
-        "07 11 14 15 24",
+        "07 11 12 14 15 24",
         "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off",
         ge=0,
         le=99,
@@ -374,7 +374,7 @@ class Params(BaseModel):
     mariadb_database: OptionalDatabaseName = _param(
         "app", "07 08 09 14 15 30", "database of the application; created if it is missing"
     )
-    mariadb_user: OptionalUserName = _param("app", "07 08 09 14 15 28 29 30", "user with access to mariadb_database")
+    mariadb_user: OptionalUserName = _param("app", "07 08 09 12 14 15 28 29 30", "user with access to mariadb_database")
     mariadb_password: SecretReference = _param(
         "generate", "07 08 09 29 30", "password of mariadb_user: generate, env:NAME or file:PATH"
     )

@@ -28,7 +28,9 @@ def provider(monkeypatch: pytest.MonkeyPatch) -> Mock:
 
 def reboot(answers: Any, timeout_s: float = 20) -> None:
     book: Any = SimpleNamespace(params=SimpleNamespace(wait_timeout=timeout_s))
-    turn._reboot(book, Mock(ask=Mock(side_effect=answers)))
+    host = Mock(ask=Mock(side_effect=answers))
+    host.name = "sw1"
+    turn._reboot(book, host)
 
 
 def test_a_machine_that_stays_off_after_a_reboot_is_started_despite_a_transient_provider_error(provider: Mock) -> None:
