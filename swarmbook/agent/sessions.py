@@ -92,7 +92,8 @@ class Session:
     @property
     def runs_schema_change(self) -> bool:
         """Like ``changes_schema``, but false while a client's change waits for its turn or for another lock."""
-        return self.changes_schema and self.state not in _SCHEMA_CHANGE_WAITS
+        # CREATE TABLE ... SELECT is replicated as a transaction, and keeps its locks while it waits for its turn.
+        return self.changes_schema and self.state not in (*_SCHEMA_CHANGE_WAITS, *_QUEUE_STATES)
 
     @property
     def holds_database_lock(self) -> bool:

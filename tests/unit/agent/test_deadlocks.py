@@ -55,8 +55,9 @@ def test_only_a_lock_that_a_later_change_holds_is_a_deadlock(sessions, deadlocke
         ([session("app", "Waiting for table metadata lock", ""), DUMP], []),
         ([replace(CLIENTS_ALTER, statement="LOCK TABLES t WRITE"), DUMP], []),
         ([replace(CLIENTS_ALTER, state="Waiting for table flush"), COMMIT, REPORT], [COMMIT]),
+        ([CLIENTS_ALTER, DUMP, replace(COMMIT, locks=frozenset({"MDL_BACKUP_DDL", "MDL_EXCLUSIVE"}))], [DUMP]),
     ],
-    ids=["waiting change", "slow change", "waiting write", "waiting lock", "flush"],
+    ids=["waiting change", "slow change", "waiting write", "waiting lock", "flush", "queued CREATE ... SELECT"],
 )
 def test_sessions_are_ended_only_for_a_waiting_schema_change(sessions, blockers):
     assert schema_change_blockers(sessions) == blockers
