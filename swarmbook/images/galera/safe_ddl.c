@@ -37,6 +37,7 @@ void forget_kill(MYSQL_THD thd) __asm__("_ZN3THD12reset_killedEv");
 static wsrep_provider galera;
 static __thread uint64_t last_transaction; /* the transaction whose write set this thread has begun */
 static __thread event_reader reader; /* reads that write set */
+static __thread MYSQL_THD write_set_owner; /* its session, which is not the current one when a fragment is certified */
 static __thread int has_streamed; /* see take_streamed_flag */
 static __thread char marker[100]; /* the file in UNCOMPARED_FOLDER for the running statement, if any */
 static int (*galera_certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback);
@@ -179,6 +180,7 @@ static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsr
   int is_first_part = handle->transaction != last_transaction;
   int status = WSREP_OK;
   last_transaction = handle->transaction;
+  write_set_owner = thd;
   if (is_first_part) reader.bytes_read = 0;
   if (is_first_part && thd && has_own_row_settings(thd))
   {
@@ -201,7 +203,7 @@ int take_streamed_flag(void)
 /* Replicates a transaction. The server calls this function by its name if it has a callback, and otherwise calls certify. */
 int wsrep_certify_v1(wsrep_provider *provider, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback)
 {
-  MYSQL_THD thd = _current_thd();
+  MYSQL_THD thd = last_transaction == ((wsrep_handle *) handle)->transaction && write_set_owner ? write_set_owner : _current_thd();
   int status;
   last_transaction = 0; /* each fragment of a streaming transaction is a write set */
   has_streamed = !(flags & WSREP_FLAG_TRX_END);
