@@ -338,18 +338,29 @@ def test_settings_that_only_the_writer_has_reach_the_other_members(lab):
     assert not app(lab, "DROP TABLE hours")
 
 
-def test_table_locks_do_not_deadlock_with_another_sessions_schema_change(lab):
+@pytest.mark.parametrize(
+    ("setting", "queued"),
+    [
+        ("DO 0", "DO 0"),
+        ("SET wsrep_trx_fragment_size = 1, autocommit = 0", "DO 0"),
+        ("DO 0", "CREATE TABLE queued (id INT PRIMARY KEY) SELECT 1 AS id"),
+    ],
+    ids=["plain", "streaming", "queued CREATE ... SELECT"],
+)
+def test_table_locks_do_not_deadlock_with_another_sessions_schema_change(lab, setting, queued):
     node = writer(lab)
     before = container(lab, node)
-    assert not app(lab, "CREATE TABLE locked (id INT PRIMARY KEY)")
+    assert not app(lab, "CREATE OR REPLACE TABLE locked (id INT PRIMARY KEY)")
     waiting = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'TRUNCATE%' AND STATE LIKE 'Waiting%'"
     with session(lab) as holder, ThreadPoolExecutor() as pool:
-        holder("CREATE TABLE other (id INT PRIMARY KEY)")
+        holder("CREATE OR REPLACE TABLE other (id INT PRIMARY KEY)")
+        holder(setting)
         holder("LOCK TABLES locked READ, other WRITE")
         change = pool.submit(app, lab, "TRUNCATE locked")
         until(lambda: root(lab, node, waiting))
+        later = pool.submit(app, lab, queued)
         assert isinstance(holder("INSERT INTO other VALUES (1)"), int), "the session must be ended"
-        assert change.result() == []
+        assert change.result() == later.result() == []
     assert everywhere(lab, "SELECT COUNT(*) FROM other") == "0"
     assert container(lab, node) == before
 
