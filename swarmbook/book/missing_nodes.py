@@ -16,7 +16,10 @@ def missing_minority(book: Book) -> list[str]:
     Any two majorities share a node, so the lock on the nodes still excludes a second operator.
     """
     params = book.params
-    if book.standalone or not {*params.nodes} <= {node.name for node in book.cluster.nodes}:
+    if book.standalone:
+        return []
+    # While nodes are being added or removed, the steps decide which ones they need.
+    if {*params.nodes, *params.without} != {*(node.name for node in book.cluster.nodes), *params.without}:
         return []
     timeout_s = scaled(_RESPONSE_TIMEOUT_S, params.wait_timeout)
     responses = book.fleet.each(lambda host: host.responds(timeout_s))

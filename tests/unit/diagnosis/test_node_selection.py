@@ -151,3 +151,9 @@ def test_a_node_without_an_ssh_server_does_not_respond(fleet, listens):
 def test_a_backup_needs_no_manager(cluster):
     selected = select_nodes(cluster(off=["sw1"], swarm_managers=1), [PhaseId.BACKUP])
     assert (selected.members(), selected.managers()) == (["sw2", "sw3"], [])
+
+
+@pytest.mark.parametrize("nodes", [["sw1"], ["sw1", "sw2", "sw3", "sw4"]], ids=["fewer", "more"])
+def test_scaling_is_left_to_its_step(cluster, nodes):
+    params = cluster(swarm_managers=1).model_copy(update={"nodes": nodes})
+    assert select_nodes(params, [PhaseId.SCALE]) == params
