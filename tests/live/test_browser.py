@@ -210,8 +210,7 @@ def test_a_replay_detects_a_changed_cluster(lab: Lab) -> None:
 
 def test_an_executed_notebook_renders_without_being_trusted(lab: Lab, address: str, page: Any) -> None:
     """The outputs use only plain HTML, which JupyterLab and other notebook viewers show in untrusted notebooks."""
-    if not lab.runs:
-        lab.book("run").expect(0)
+    lab.book("run").expect(0)
     run = lab.runs[-1]
     for file in run.glob("*.ipynb"):
         outputs = [output for cell in json.loads(file.read_text())["cells"] for output in cell.get("outputs", [])]
