@@ -5,6 +5,8 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
+from swarmbook.base.errors import UsageError
+from swarmbook.cli import kit
 from swarmbook.components.backup.chain import Chain, Head, choose_chain, find_chain, head_of
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member, fingerprint_probe
 from swarmbook.components.backup.metrics import BackupMetric, archive_metrics
@@ -181,6 +183,13 @@ def test_latest_is_refused_if_another_history_has_later_uploads():
     backups = [backup(15, hour=0, position="restored:15"), backup(20, hour=5)]
     segments = [segment(21, 30, hour=6), segment(16, 90, hour=7, history="restored")]
     assert end_of_archive(backups, segments, OWNER).obstacle is Obstacle.MISDATED
+
+
+def test_a_kit_is_refused_if_only_another_history_has_later_uploads():
+    backups = [backup(15, hour=0, position="restored:15"), backup(20, hour=5)]
+    contents = Contents(backups, [segment(16, 90, hour=7, history="restored")])
+    with pytest.raises(UsageError):
+        kit._end_of_archive(backups[1], contents)
 
 
 def test_a_restore_never_mixes_two_timelines():
