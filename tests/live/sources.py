@@ -110,6 +110,7 @@ def mysql(series, folder, *options):
         packages = ["mysql=5.7"] if series == "5.7" else [f"mysql-server={series}", f"mysql-client={series}"]
         subprocess.run(["micromamba", "create", "-qy", "-p", programs, "-c", "conda-forge", *packages], check=True)
     command = [programs / "bin/mysqld", "--no-defaults", "--user=root", f"--datadir={folder}/data"]
+    command += [f"--tmpdir={folder}"]
     subprocess.run([*command, "--initialize-insecure"], check=True, capture_output=True)
     command += [
         f"--socket={folder}/socket",

@@ -34,9 +34,11 @@ class Standalone:
 def standalone_server() -> Iterator[Standalone]:
     with tempfile.TemporaryDirectory() as folder:
         options = ["--no-defaults", f"--user={getpass.getuser()}", f"--datadir={folder}/data"]
+        # A server that starts deletes the temporary tables of all servers that share its tmpdir.
+        options += [f"--tmpdir={folder}"]
         options += ["--innodb-log-file-size=8M", "--loose-innodb-buffer-pool-size-max=128M"]
         install = ["mariadb-install-db", *options, "--force", "--skip-test-db"]
-        subprocess.run([*install, "--auth-root-authentication-method=normal"], check=True, capture_output=True)
+        subprocess.run([*install, "--auth-root-authentication-method=normal"], check=True, stdout=subprocess.DEVNULL)
         socket = Path(folder, "socket")
         start = ["mariadbd", *options, f"--socket={socket}", "--skip-networking", "--character-set-server=utf8mb4"]
         with subprocess.Popen([*start, "--innodb-flush-log-at-trx-commit=0"], stderr=subprocess.DEVNULL) as process:

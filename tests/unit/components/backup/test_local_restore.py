@@ -38,7 +38,7 @@ def source():
     """Yield a function that backs up a running server, and the checksum of one table."""
     with tempfile.TemporaryDirectory() as folder:
         login = ["--no-defaults", f"--socket={folder}/socket", f"--{SETTINGS[0]}"]
-        files = [*login, f"--datadir={folder}/data"]
+        files = [*login, f"--datadir={folder}/data", f"--tmpdir={folder}"]
         subprocess.run(["mariadb-install-db", *files, "--force", "--skip-name-resolve"], check=True)
         with subprocess.Popen(
             ["mariadbd", *files, "--skip-networking", "--loose-innodb-buffer-pool-size-max=128M"]
