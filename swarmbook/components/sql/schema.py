@@ -25,6 +25,8 @@ _TABLE_TYPE_QUERY = "SELECT TABLE_TYPE FROM information_schema.TABLES WHERE TABL
 _COLLATION_QUERY = "SELECT DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = %s"
 #: The kinds of objects that share the namespace of tables.
 TABLE_KINDS = ("TABLE", "VIEW", "SEQUENCE")
+#: The expressions of the columns that give the period of a row in a system-versioned table.
+PERIOD_EXPRESSIONS = ("ROW START", "ROW END")
 
 
 @dataclass(frozen=True, order=True)
@@ -148,6 +150,16 @@ def columns_of(server: Server, table: SchemaObject) -> dict[str, Column]:
 def table_type(server: Server, table: SchemaObject) -> str:
     """Return a type such as ``BASE TABLE`` or ``VIEW``; empty if nothing has this name."""
     return server.value(_TABLE_TYPE_QUERY, table.database, table.name) or ""
+
+
+def stored_rows(server: Server, table: SchemaObject) -> tuple[dict[str, Column], str]:
+    """Return a table's columns, and the FROM clause for its rows. Both include the history of a versioned table."""
+    columns = columns_of(server, table)
+    if table_type(server, table) != "SYSTEM VERSIONED":
+        return columns, f"FROM {table.quoted}"
+    if not any(column.expression in PERIOD_EXPRESSIONS for column in columns.values()):
+        columns |= {name: Column("timestamp(6)", name=name) for name in ("row_start", "row_end")}
+    return columns, f"FROM {table.quoted} FOR SYSTEM_TIME ALL"
 
 
 def has_rows(server: Server, table: SchemaObject) -> bool:

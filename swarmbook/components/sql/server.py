@@ -44,6 +44,12 @@ def redact_row_values(message: str) -> str:
     return line(mask(_ROW_VALUE.sub(r"\1 '...'", message)))
 
 
+def _as_text(value: str | bytes) -> str:
+    """Decode a value that was read as latin1, or as bytes after SET NAMES binary."""
+    data = value if isinstance(value, bytes) else value.encode("latin1")
+    return data.decode(errors="replace")
+
+
 @dataclass(frozen=True)
 class Server:
     """A session on a server.
@@ -81,10 +87,23 @@ class Server:
             cursor.execute(sql)
             return int(cursor.warning_count)
 
-    def warnings(self) -> list[str]:
-        """Return the last statement's warnings, which may contain row values."""
-        with self._undecoded():
-            return [str(row[2]) for row in self.rows("SHOW WARNINGS")]
+    def warnings_of(self, sql: bytes) -> list[tuple[int, str]]:
+        """Like :meth:`run`, but return the codes and messages of the warnings, which may contain row values.
+
+        The warnings that a compound statement prints with SHOW WARNINGS are included.
+        """
+        rows = []
+        with self._undecoded(), self.errors(), self.connection.cursor() as cursor:
+            cursor.execute(sql)
+            while True:
+                if [column[0] for column in cursor.description or ()] == ["Level", "Code", "Message"]:
+                    rows += cursor.fetchall()
+                has_warnings = cursor.warning_count
+                if not cursor.nextset():
+                    break
+            if has_warnings:
+                rows += self.rows("SHOW WARNINGS")
+        return [(code, _as_text(message)) for level, code, message in rows if _as_text(level) != "Note"]
 
     def exact_row(self, sql: str) -> dict[str, str]:
         """Like :meth:`first_row`, for text that may not be valid UTF-8."""

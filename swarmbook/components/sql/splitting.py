@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache
 
 from swarmbook.components.sql.statements import COMMENT, QUOTED, Statement, assignments, variable_name
@@ -14,7 +14,7 @@ _DELIMITER = re.compile(rb"DELIMITER[ \t]+(\S+)[^\n]*\n", re.I)
 _INSERT_END = re.compile(rb";\r?\n")
 _SHIFT_JIS = r"[\x81-\x9f\xe0-\xfc][\x40-\x7e\x80-\xfc]"
 #: The two-byte characters of the character sets in which a second byte can look like a backslash or a backtick.
-_DOUBLE_BYTES = {
+DOUBLE_BYTES = {
     "sjis": _SHIFT_JIS,
     "cp932": _SHIFT_JIS,
     "gbk": r"[\x81-\xfe][\x40-\x7e\x80-\xfe]",
@@ -61,7 +61,7 @@ class _Session:
 
     def quoted(self, charset: str = "") -> str:
         escapes = "no_backslash_escapes" not in self._values.get("sql_mode", "")
-        return _quoted_pattern(_DOUBLE_BYTES.get(charset, ""), escapes)
+        return _quoted_pattern(DOUBLE_BYTES.get(charset, ""), escapes)
 
 
 @cache
@@ -77,7 +77,7 @@ def _quoted_pattern(double_byte: str, escapes: bool) -> str:
     return "|".join(patterns)
 
 
-def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
+def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iterator[Statement]:
     """Split a script. The last item is an empty statement with any trailing comments.
 
     Example:
@@ -86,15 +86,24 @@ def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
         [b"DO ';'", b'DO 1', b'CREATE PROCEDURE p() BEGIN DO 2; END', b'']
 
     Raises:
-        UnterminatedStatement: The last statement has no delimiter.
+        UnterminatedStatement: The script ends in a string or a comment, or lacks a delimiter that it needs.
     """
     buffer = comments = b""
     position = 0
     delimiter = b";"
     session = _Session()
-    for lines in _whole_lines(chunks):
+    line = 1
+    counted = 0
+
+    def parts() -> Iterator[bytes]:
+        yield from _whole_lines(chunks)
+        if not needs_last_delimiter:
+            yield delimiter + b"\n"
+
+    for lines in parts():
+        line += buffer.count(b"\n", counted, position)
         buffer = buffer[position:] + lines
-        position = 0
+        position = counted = 0
         while leading := _LEADING_COMMENTS.match(buffer, position):
             comments += leading[0]
             position = leading.end()
@@ -106,7 +115,9 @@ def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
             if span is None:
                 break
             if span[0] > position:
-                statement = Statement(buffer[position : span[0]], comments, session.quoted())
+                line += buffer.count(b"\n", counted, position)
+                counted = position
+                statement = Statement(buffer[position : span[0]], comments, session.quoted(), line)
                 session.follow(statement)
                 yield statement
                 comments = b""
@@ -116,7 +127,9 @@ def split(chunks: Iterable[bytes]) -> Iterator[Statement]:
     yield Statement(b"", comments)
 
 
-def up_section(statements: Iterable[Statement]) -> Iterator[Statement]:
+def up_section(
+    statements: Iterable[Statement], on_skipped: Callable[[Statement], None] = lambda statement: None
+) -> Iterator[Statement]:
     """Leave out the section of a migration file that undoes the migration.
 
     Raises:
@@ -134,6 +147,7 @@ def up_section(statements: Iterable[Statement]) -> Iterator[Statement]:
                 elif b";" not in line:
                     is_unclear = True
         if section not in (b"", b"up"):
+            on_skipped(statement)
             continue
         if is_unclear and statement.code:
             raise UnclearSection("a comment seems to open a down section; remove it, or write it as -- migrate:down")

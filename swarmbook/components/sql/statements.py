@@ -6,7 +6,7 @@ Statements are bytes, because a dump may hold binary strings in any character se
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 SYSTEM_DATABASES = ("information_schema", "mysql", "performance_schema", "swarmbook", "swarmbook_verify", "sys")
@@ -33,11 +33,13 @@ class Statement:
     Args:
         comments: The comments that precede it.
         quoted: The pattern of strings and quoted names in its SQL mode.
+        line: The line of its script on which it begins.
     """
 
     data: bytes
     comments: bytes = b""
     quoted: str = QUOTED
+    line: int = field(default=0, compare=False)
 
     @classmethod
     def of(cls, text: str) -> Statement:

@@ -14,10 +14,10 @@ from swarmbook.components.sql.schema import (
     Column,
     Definition,
     SchemaObject,
-    columns_of,
     definitions_of,
     exact_value,
     objects_of,
+    stored_rows,
 )
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.target import Target
@@ -45,7 +45,7 @@ class Checksum:
 
 
 def _checksum(server: Server, table: SchemaObject, compared: Iterable[str] | None = None) -> Checksum:
-    columns = columns_of(server, table)
+    columns, from_clause = stored_rows(server, table)
     if compared is None:
         compared = [name for name, column in columns.items() if not _is_volatile(column)]
     values = {name: exact_value(columns[name]) for name in compared if name in columns}
@@ -55,7 +55,7 @@ def _checksum(server: Server, table: SchemaObject, compared: Iterable[str] | Non
     sums = [f"SUM(CAST(CONV(LEFT(MD5(CONCAT({row})), 16), 16, 10) AS UNSIGNED))"]
     sums += [f"SUM(CRC32({value}) + 1)" for value in values.values()]
     with doing(server.name, f"reading {table}"):
-        count, total, *by_column = server.rows(f"SELECT COUNT(*), {', '.join(sums)} FROM {table.quoted}")[0]  # noqa: S608
+        count, total, *by_column = server.rows(f"SELECT COUNT(*), {', '.join(sums)} {from_clause}")[0]
     return Checksum(columns, (count, total), dict(zip(values, by_column)))
 
 

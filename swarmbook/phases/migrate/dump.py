@@ -1,24 +1,24 @@
-"""Read a dump: check that it is complete, and select the statements to run.
+"""Read an SQL file: check that a dump is complete, and leave out what an import never runs.
 
-The patterns here only skip or refuse statements, and suggest what to replace. The rehearsal finds out what they change.
+The patterns here only skip or adapt statements, and suggest what to replace. A server finds out what they change.
 """
 
 from __future__ import annotations
 
 import hashlib
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 
-from swarmbook.components.sql.rewrite import ID_VARIABLES
 from swarmbook.components.sql.schema import SchemaObject
-from swarmbook.components.sql.splitting import UnclearSection, UnterminatedStatement, split, up_section
+from swarmbook.components.sql.splitting import DOUBLE_BYTES, UnclearSection, UnterminatedStatement, split, up_section
 from swarmbook.components.sql.statements import (
+    COMMENT,
     IF_EXISTS,
     NAME,
-    STRING,
     SYSTEM_DATABASES,
     TABLE,
     Statement,
@@ -27,22 +27,23 @@ from swarmbook.components.sql.statements import (
     names_in,
     quote,
     substitute,
+    top_level_matches,
 )
+from swarmbook.phases.migrate.direct_sql import Outline
 from swarmbook.phases.migrate.dump_file import Origin, header_database, invalid_dump_error, origin_of, read_chunks
-from swarmbook.phases.migrate.load import EXPORT_SETTINGS, SERVER_COLLATION, LoadStatement
+from swarmbook.phases.migrate.load import EXPORT_SETTINGS, NOT_ENFORCED, SERVER_COLLATION, LoadStatement
 
-#: Statements that are not run. Table locks can get the writer evicted, and one transaction per table can exceed
-#: Galera's limit. The other statements only print something, or belong to the source's replication and accounts.
-_SKIPPED_STATEMENTS = (
-    rf"(UN)?LOCK TABLES?|ALTER TABLE {TABLE} (DIS|EN)ABLE KEYS$|START |STOP |BEGIN( WORK)?$|COMMIT|FLUSH |CHANGE "
-    r"|SET (PASSWORD|(DEFAULT )?ROLE|(\w+ )?TRANSACTION)\b|GRANT |REVOKE |(CREATE (OR REPLACE )?|ALTER |DROP )(USER|ROLE)"
-    r"|(SHOW|DESC|DESCRIBE|OPTIMIZE) [^\\]*$"
+#: Statements that are not run, but still end a transaction. Table locks can get the writer evicted. The other
+#: statements belong to the source's replication and accounts.
+_SKIPPED_WITH_COMMIT = (
+    r"(UN)?LOCK TABLES?|(START|STOP) (?!\s*TRANSACTION)\w+|FLUSH\b|CHANGE \w+|SET (PASSWORD|(DEFAULT )?ROLE)\b"
+    r"|GRANT\b|REVOKE\b|(CREATE (OR REPLACE )?|ALTER |DROP |RENAME )(USER|ROLE)"
 )
-#: Percona Server's dumps end with these statements, which only concern RocksDB.
-_PERCONA_TRAILER = re.compile(rb"/\*!50112 (PREPARE s FROM @disable_bulk_load|EXECUTE s|DEALLOCATE PREPARE s) \*/")
-#: Variables that a dump may not set, because the members would then disagree, or a table would not be InnoDB.
+#: Statements that change neither rows nor definitions, and may name something that was skipped.
+_WITHOUT_EFFECT = rf"ALTER TABLE {TABLE} (DIS|EN)ABLE KEYS$|(SHOW|DESC|DESCRIBE|OPTIMIZE) [^\\]*$"
+#: Variables that a file may not set, because the cluster could then not hold the result.
 _SKIPPED_VARIABLES = re.compile(
-    r"global|autocommit|sql_log_bin|wsrep_\w+|(default_)?storage_engine|innodb_strict_mode|max_statement_time"
+    r"global|sql_log_bin|wsrep_\w+|(default_)?storage_engine|innodb_strict_mode|max_statement_time|unique_checks"
     r"|system_versioning_alter_history"
 )
 _COMPACT_SETTINGS = "SET time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO'"
@@ -54,48 +55,57 @@ _CHANGES_TABLE = (
     rf"(?:(?P<replaces>(?:CREATE|DROP) (?:OR REPLACE )?(?:TABLE|SEQUENCE)|DROP VIEW) {IF_EXISTS}|ALTER TABLE |TRUNCATE (?:TABLE )?"  # noqa: S608
     rf"|(?:INSERT|REPLACE) (?:IGNORE |DELAYED )*INTO |DELETE FROM )(?P<tables>{TABLE}(?:\s*,\s*{TABLE})*)"
 )
-_OTHER_ALLOWED_STATEMENTS = (
-    r"(SELECT|DO)\b|DROP (TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE|INDEX)|CREATE (\w+ )?INDEX|(RENAME|ANALYZE) TABLE"
-    r"|ALTER SEQUENCE"
+#: Since MariaDB 11.5, these character sets have another default collation than in MySQL 5.7.
+_UTF8_WITHOUT_COLLATION = (
+    r"(?<!SET\s)\b(?:CHARSET|CHARACTER\s+SET)\b[\s=]*(?P<charset>utf8(?:mb[34])?)\b(?!\s*(?:COLLATE|BINARY))"
 )
+_EMOJI = re.compile("[\U00010000-\U0010ffff]")
 #: Text that a dump has at its beginning, and the matching text at its end.
 _HEADERS_AND_TRAILERS = (
     (rb"-- (MariaDB|MySQL) dump ", rb"-- Dump completed"),
     (rb"@OLD_CHARACTER_SET_CLIENT=", rb"=@OLD_CHARACTER_SET_CLIENT"),
 )
-_EDIT_FILE = "remove or correct that statement, and repeat the command"
+EDIT_FILE = "correct the file, and repeat the command"
 
 
 @dataclass
 class DumpContents:
-    """A summary of a dump. Sizes are bytes after decompression.
+    """A summary of a file. Sizes are bytes after decompression.
 
     Args:
         changed: The tables that its statements begin by naming. The journal's ID and table count depend on them.
         created: The objects that it creates or drops. Views and sequences are listed as tables.
+        created_if_missing: The tables that a script creates with IF NOT EXISTS.
         emptied: The tables from which it deletes all rows.
         databases: The databases that it needs.
         created_databases: The databases for which it has a CREATE DATABASE statement.
-        outline: Its statements, with only one example of each kind of row change.
+        implicit_charsets: By database, the UTF-8 character sets for which an export's tables name no collation.
+        skipped: The number of skipped statements, by kind.
+        double_byte_charset: A character set such as sjis, in which a part of a character can look like a quote.
+        defines_emoji: The definition of a table or a view contains an emoji.
     """
 
     digest: str = ""
     size: int = 0
     longest_statement: int = 0
     origin: Origin = field(default_factory=Origin)
+    has_use: bool = False
     changed: set[SchemaObject] = field(default_factory=set)
     created: set[SchemaObject] = field(default_factory=set)
+    created_if_missing: set[SchemaObject] = field(default_factory=set)
     emptied: set[SchemaObject] = field(default_factory=set)
     databases: set[str] = field(default_factory=set)
     created_databases: set[str] = field(default_factory=set)
-    outline: list[LoadStatement] = field(default_factory=list)
+    implicit_charsets: dict[str, set[str]] = field(default_factory=dict)
+    skipped: Counter[str] = field(default_factory=Counter)
+    double_byte_charset: str = ""
+    defines_emoji: bool = False
+    outline: Outline = field(default_factory=Outline)
 
 
 def _chunks(file: Path, contents: DumpContents) -> Iterator[bytes]:
     digest = hashlib.sha256()
     for chunk in read_chunks(file):
-        if not contents.size:
-            contents.origin = origin_of(chunk[: 1 << 16])
         digest.update(chunk)
         contents.size += len(chunk)
         yield chunk
@@ -109,21 +119,9 @@ def _require_trailer(statements: Iterable[Statement]) -> Iterator[Statement]:
         if text := statement.comments.strip() + (statement.data if statement.data.startswith(b"/*!") else b""):
             for first, last in _HEADERS_AND_TRAILERS:
                 unclosed[first, last] += len(re.findall(first, text)) - len(re.findall(last, text))
-        if statement.code:
-            yield statement
+        yield statement
     if max(unclosed.values()) > 0:
         raise EOFError
-
-
-def _allowed_settings(statement: Statement) -> Statement | None:
-    kept = []
-    for variable, text in assignments(statement):
-        if variable in ID_VARIABLES:
-            value = text.partition("=")[2]
-            kept.append(f"@swarmbook_{variable} = {'1' if 'default' in value.lower() else value}")
-        elif not _SKIPPED_VARIABLES.fullmatch(variable):
-            kept.append(text)
-    return statement.with_text(f"SET {', '.join(kept)}") if kept else None
 
 
 class _Unsupported(ValueError):
@@ -132,13 +130,15 @@ class _Unsupported(ValueError):
 
 @dataclass
 class _Selection:
-    """Follows the default database through a dump, and decides which statements run."""
+    """Follows the default database through a file, and decides which statements run."""
 
     contents: DumpContents
     database: str
-    has_use: bool = False
     #: The database that the latest header names. Joined dumps have several headers.
     dumped_database: str = ""
+    _temporary_tables: set[SchemaObject] = field(default_factory=set)
+    #: The databases that the file has filled and then dropped.
+    _dropped_databases: set[str] = field(default_factory=set)
 
     def select(self, statement: Statement) -> Statement | None:
         """Return the statement to run, or None to skip it."""
@@ -146,17 +146,21 @@ class _Selection:
         if not self.contents.origin.exported:
             # The mariadb client also converts the line ends within a script's strings.
             statement = statement.with_text(statement.text.replace("\r\n", "\n"))
-        if statement.match(_SKIPPED_STATEMENTS) or _PERCONA_TRAILER.match(statement.data):
+        if keywords := statement.match(_SKIPPED_WITH_COMMIT):
+            self.contents.skipped[" ".join(keywords[0].upper().split())] += 1
+            return statement.with_text("COMMIT")
+        if statement.match(_WITHOUT_EFFECT):
+            self.contents.skipped["statements without an effect on the data"] += 1
             return None
         if use := statement.match(rf"USE ({NAME})$"):
             (self.database,) = names_in(use[1])
-            self.has_use = True
+            self.contents.has_use = True
             self._require_database(self.database)
             return None
         if statement.match(r"SET\b(?! STATEMENT)"):
-            return _allowed_settings(statement)
+            return self._settings(statement)
         if parts := statement.match(_DATABASE_STATEMENT):
-            return self._database_statement(parts)
+            return self._database_statement(statement, parts)
         if parts := statement.match(_CHANGES_TABLE):
             return self._table_statement(statement, parts)
         if parts := statement.stored_object:
@@ -164,31 +168,53 @@ class _Selection:
         if self.database in SYSTEM_DATABASES:
             if not self.contents.origin.exported:
                 raise _Unsupported(f"runs in the system database {self.database}")
-            return None
+            return self._skip_system_statement()
+        if parts := statement.match(rf"CREATE (?:OR REPLACE )?TEMPORARY TABLE {IF_EXISTS}({TABLE})"):
+            self._temporary_tables.add(SchemaObject(*database_and_table(parts[1], self.database)))
         # With --compatible=ansi, mariadb-dump writes double quotes here, even if the routine's SQL mode rejects them.
         if drop := statement.match(r'(DROP (?:FUNCTION|PROCEDURE) IF EXISTS) (".*")$'):
             return statement.with_text(f"{drop[1]} {quote(*names_in(drop[2]))}")
-        if statement.changes_rows or statement.match(_OTHER_ALLOWED_STATEMENTS):
-            return statement
-        raise _Unsupported(f"begins with {' '.join(statement.code.split()[:2])[:30]!r}, which an import does not run")
+        return statement
+
+    def _skip_system_statement(self) -> Statement | None:
+        self.contents.skipped["statements on a system database"] += 1
+        return None
 
     def _require_database(self, name: str) -> None:
         if name not in SYSTEM_DATABASES:
             self.contents.databases.add(name)
 
-    def _database_statement(self, parts: re.Match[str]) -> Statement | None:
-        """Keep only the options. The load creates its databases first, and drops none, as it may hold other tables."""
+    def _settings(self, statement: Statement) -> Statement | None:
+        settings = assignments(statement)
+        kept = []
+        for variable, text in settings:
+            if _SKIPPED_VARIABLES.fullmatch(variable):
+                self.contents.skipped[f"SET {variable.upper()}"] += 1
+                continue
+            kept.append(text)
+            if variable in ("names", "charset", "character", "character_set_client"):
+                for charset in DOUBLE_BYTES.keys() & re.findall(r"\w+", text.lower()):
+                    self.contents.double_byte_charset = charset
+        if len(kept) == len(settings):
+            return statement
+        return statement.with_text(f"SET {', '.join(kept)}") if kept else None
+
+    def _database_statement(self, statement: Statement, parts: re.Match[str]) -> Statement | None:
+        """Keep only the options. An import creates its databases first, and drops none, as it may hold other tables."""
         verb = parts["verb"].upper()
         name = names_in(parts["name"])[0] if parts["name"] else self.database
-        if verb == "ALTER" and self.contents.origin.exported and not self.has_use:
+        if verb == "ALTER" and self.contents.origin.exported and not self.contents.has_use:
             # A dump without USE still names its original database around old triggers and routines.
             name = self.database
         if name in SYSTEM_DATABASES:
-            return None
+            return self._skip_system_statement()
+        if verb == "DROP" and any(item.database == name for item in self.contents.created):
+            self._dropped_databases.add(name)
+        if name in self._dropped_databases:
+            return statement
         if verb == "DROP":
-            if any(item.database == name for item in self.contents.created):
-                raise _Unsupported("drops a database that earlier statements have filled")
             self.contents.created_databases.discard(name)
+            self.contents.skipped["DROP DATABASE"] += 1
             return None
         if verb == "CREATE":
             if name in self.contents.created_databases:
@@ -196,26 +222,42 @@ class _Selection:
             self.contents.created_databases.add(name)
         self._require_database(name)
         options = parts["options"].strip() or SERVER_COLLATION
-        return Statement.of(f"ALTER DATABASE {quote(name)} {options}")
+        return statement.with_text(f"ALTER DATABASE {quote(name)} {options}")
 
     def _table_statement(self, statement: Statement, parts: re.Match[str]) -> Statement | None:
+        contents = self.contents
         tables = [SchemaObject(*database_and_table(name, self.database)) for name in re.findall(TABLE, parts["tables"])]
         if any(table.database in SYSTEM_DATABASES for table in tables):
-            return None
-        if not self.has_use and self.dumped_database != self.contents.origin.database:
+            return self._skip_system_statement()
+        if not contents.has_use and self.dumped_database != contents.origin.database:
             raise _Unsupported("is from a dump of another database, and no USE statement separates the two")
-        self.contents.changed.update(tables)
-        self.contents.databases.update(table.database for table in tables)
+        tables = [table for table in tables if table not in self._temporary_tables]
+        contents.changed.update(tables)
+        contents.databases.update(table.database for table in tables)
         if statement.match(rf"TRUNCATE|DELETE FROM {TABLE}$"):  # noqa: S608 - a pattern
-            self.contents.emptied.update(tables)
+            contents.emptied.update(tables)
+        if statement.match("CREATE|ALTER"):
+            self._note_definition(statement, tables)
         if not parts["replaces"]:
             return statement
-        self.contents.created.update(tables)
-        if drop := statement.match(r"(DROP \w+) (?!\s*IF\b)(.*)"):  # The load has already dropped these tables.
+        if statement.match(r"CREATE \w+ IF\b") and not contents.origin.exported:
+            contents.created_if_missing.update(tables)
+            return statement
+        contents.created.update(tables)
+        if drop := statement.match(r"(DROP \w+) (?!\s*IF\b)(.*)"):  # The import has already dropped these tables.
             return statement.with_text(f"{drop[1]} IF EXISTS {drop[2]}")
-        if self.contents.origin.exported and not self.has_use:
+        if contents.origin.exported and not contents.has_use:
             return self._with_own_sequences(statement)
         return statement
+
+    def _note_definition(self, statement: Statement, tables: Iterable[SchemaObject]) -> None:
+        if substitute(NOT_ENFORCED, "", statement.text) != statement.text:
+            raise _Unsupported("has a CHECK constraint that is NOT ENFORCED, which MariaDB would enforce; drop it")
+        self.contents.defines_emoji |= bool(_EMOJI.search(statement.code))
+        if self.contents.origin.exported:
+            for option in top_level_matches(_UTF8_WITHOUT_COLLATION, statement.text, statement.quoted):
+                for table in tables:
+                    self.contents.implicit_charsets.setdefault(table.database, set()).add(_charset_of(option))
 
     def _with_own_sequences(self, statement: Statement) -> Statement:
         """Make defaults use the imported sequences. A default names the database from which it was dumped."""
@@ -229,12 +271,32 @@ class _Selection:
     def _stored_object(self, statement: Statement, parts: re.Match[str]) -> Statement | None:
         database, name = database_and_table(parts["name"], self.database)
         if database in SYSTEM_DATABASES:
-            return None
+            return self._skip_system_statement()
         self._require_database(database)
         kind = " ".join(parts["kind"].upper().split())
         if statement.match("CREATE"):
             self.contents.created.add(SchemaObject(database, name, "TABLE" if kind == "VIEW" else kind))
+        if kind == "VIEW":
+            self._note_definition(statement, tables=())
+        elif charsets := self.contents.implicit_charsets.get(database):
+            return _with_traditional_collations(statement, charsets)
         return statement
+
+
+def _charset_of(match: re.Match[str]) -> str:
+    return "utf8mb4" if match["charset"].lower() == "utf8mb4" else "utf8mb3"
+
+
+def _with_traditional_collations(statement: Statement, charsets: set[str]) -> Statement:
+    """Give a stored program's variables the collation of the tables. The caller's session would otherwise choose it."""
+
+    def add_collation(token: re.Match[str]) -> str:
+        if token["charset"] and _charset_of(token) in charsets:
+            return f"{token[0]} COLLATE {_charset_of(token)}_general_ci"
+        return token[0]
+
+    tokens = re.compile(f"{_UTF8_WITHOUT_COLLATION}|{statement.quoted}|{COMMENT}", re.I | re.S)
+    return statement.with_text(tokens.sub(add_collation, statement.text))
 
 
 def _session_settings(origin: Origin) -> Iterator[LoadStatement]:
@@ -244,63 +306,59 @@ def _session_settings(origin: Origin) -> Iterator[LoadStatement]:
         yield LoadStatement("", Statement.of(_COMPACT_SETTINGS))
 
 
+def _statements(file: Path, contents: DumpContents) -> Iterator[Statement]:
+    """Yield the statements that the file's own sections leave to run."""
+
+    def count_skipped(statement: Statement) -> None:
+        contents.skipped["statements of a down section"] += bool(statement.code)
+
+    is_export = contents.origin.exported
+    statements = split(_chunks(file, contents), needs_last_delimiter=is_export)
+    for statement in up_section(_require_trailer(statements) if is_export else statements, count_skipped):
+        if statement.match(r"(EXIT|QUIT|\\q)$"):
+            # The digest needs the rest of the file.
+            contents.skipped["statements after EXIT"] += sum(bool(later.code) for later in statements)
+        elif statement.code:
+            yield statement
+
+
 def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[LoadStatement]:
-    """Yield each statement to run, and describe the dump in ``contents``.
+    """Yield each statement to run, and describe the file in ``contents``.
 
     Raises:
-        UsageError: The dump is unreadable or truncated, or has a statement that an import does not run.
+        UsageError: The file is unreadable or truncated, or has a statement that cannot be imported.
     """
-    selection = _Selection(contents, database)
     label = ""
     try:
-        statements = up_section(_require_trailer(split(_chunks(file, contents))))
-        for number, statement in enumerate(statements, 1):
-            label = f"statement {number}"
-            if number == 1:
-                selection.dumped_database = contents.origin.database
-                yield from _session_settings(contents.origin)
+        contents.origin = origin_of(file)
+        selection = _Selection(contents, database, dumped_database=contents.origin.database)
+        yield from _session_settings(contents.origin)
+        for statement in _statements(file, contents):
+            label = f"line {statement.line}"
             if selected := selection.select(statement):
                 contents.longest_statement = max(contents.longest_statement, len(selected.data))
                 yield LoadStatement(selection.database, selected, label)
     except _Unsupported as error:
-        raise invalid_dump_error(file, f"{label} {error}", _EDIT_FILE) from None
+        raise invalid_dump_error(file, f"{label} {error}", EDIT_FILE) from None
     except UnclearSection as error:
-        raise invalid_dump_error(file, str(error), "correct the file, and repeat the command") from None
+        raise invalid_dump_error(file, str(error), EDIT_FILE) from None
     except UnterminatedStatement:
-        problem = f"it is truncated after {contents.size:,} bytes, or its last statement lacks a semicolon"
+        problem = f"it ends after {contents.size:,} bytes, in the middle of a statement"
         raise invalid_dump_error(file, problem) from None
     except EOFError:
         raise invalid_dump_error(file, f"it is truncated after {contents.size:,} bytes") from None
-    if not (contents.changed or contents.created or contents.created_databases):
+    if not contents.longest_statement:
         raise invalid_dump_error(file, "it contains no tables")
 
 
-def _outline(statements: Iterable[LoadStatement]) -> Iterator[LoadStatement]:
-    seen = set()
-    for entry in statements:
-        statement = entry.statement
-        if insert := statement.match(rf"((?:INSERT|REPLACE) (?:IGNORE |DELAYED )*INTO {TABLE})\s*(\(|VALUES?\b)"):
-            shape = insert[1]
-            # Short statements are tried as they are. The others would fill the memory.
-            if len(statement.data) > 1 << 12 and not statement.match(r".*\bSELECT\b"):
-                entry = replace(entry, statement=statement.with_text(f"{shape} VALUES ()"))
-        elif statement.changes_rows:
-            shape = substitute(rf"{STRING}|\b\d+\b", "0", statement.code)
-        else:
-            yield entry
-            continue
-        if (entry.database, shape) not in seen:
-            seen.add((entry.database, shape))
-            yield entry
-
-
 def scan_dump(file: Path, database: str) -> DumpContents:
-    """Read a whole dump, and describe it. See :func:`read_dump`."""
+    """Read a whole file, and describe it. See :func:`read_dump`."""
     return _scan(file, database, file.stat().st_ctime_ns if file.exists() else 0)
 
 
 @lru_cache(maxsize=1)
 def _scan(file: Path, database: str, version: int) -> DumpContents:
     contents = DumpContents()
-    contents.outline = list(_outline(read_dump(file, database, contents)))
+    for entry in read_dump(file, database, contents):
+        contents.outline.add(entry)
     return contents

@@ -57,8 +57,9 @@ class Origin:
     database: str = ""
 
 
-def origin_of(start: bytes) -> Origin:
-    """Recognize a file by its first bytes."""
+def origin_of(file: Path) -> Origin:
+    """Recognize a file by its first bytes. See :func:`read_chunks` for the errors."""
+    start = next(read_chunks(file, size=1 << 16), b"")
     dumped = bool(re.search(_DUMP_PROGRAM, start, re.M))
     only_rows = all(re.match(_DUMPED_ROWS, line) for line in start.split(b"\n")[:-1] or [start])
     return Origin(
@@ -138,7 +139,7 @@ def _open(file: Path) -> IO[bytes]:
     return stream
 
 
-def read_chunks(file: Path) -> Iterator[bytes]:
+def read_chunks(file: Path, size: int = 8 << 20) -> Iterator[bytes]:
     """Yield a file's contents, decompressed.
 
     Raises:
@@ -149,7 +150,7 @@ def read_chunks(file: Path) -> Iterator[bytes]:
         raise _folder_error(file)
     try:
         with contextlib.closing(_open(file)) as stream:
-            while chunk := stream.read(8 << 20):
+            while chunk := stream.read(size):
                 yield chunk
     # zipfile raises RuntimeError for an encrypted file or an unknown compression method.
     except (OSError, zlib.error, lzma.LZMAError, zstandard.ZstdError, zipfile.BadZipFile, RuntimeError) as error:

@@ -19,6 +19,7 @@ from swarmbook.components.sql.schema import SchemaObject, database_collation, us
 from swarmbook.components.sql.server import Server, SqlFailed
 from swarmbook.components.sql.statements import Statement, quote
 from swarmbook.components.sql.target import Target
+from swarmbook.phases.migrate.data_warnings import DataWarnings
 
 #: The session for definitions and rows that a server has printed. Their tables come in any order. A character set
 #: without a collation means its traditional default, such as utf8mb4_general_ci, which MariaDB 11.5 changed.
@@ -26,8 +27,12 @@ EXPORT_SETTINGS = "SET foreign_key_checks = 0 /*M!110201 , character_set_collati
 #: Stands for the server's collation in an ALTER DATABASE that replaces a CREATE DATABASE. The server itself would choose
 #: the traditional collation of its character set.
 SERVER_COLLATION = "CHARACTER SET DEFAULT"
+#: MySQL prints this after a CHECK constraint that it does not enforce. MariaDB would enforce it.
+NOT_ENFORCED = r"/\*!80016 NOT ENFORCED \*/"
 #: Short row changes are sent together up to this size, because each round trip to the writer may be slow.
 _BATCH_BYTES = 1 << 16
+#: A batch would otherwise report only the warnings of its last statement.
+_SHOW_WARNINGS = b"IF @@warning_count THEN SHOW WARNINGS; END IF;"
 
 
 @dataclass(frozen=True)
@@ -61,11 +66,19 @@ def prepare_databases(server: Server, databases: Iterable[str], dropped: Iterabl
     server.rows("SET foreign_key_checks = 1")
 
 
+def use_statements(database: str) -> list[bytes]:
+    """Build the statements that change the default database. Its name is UTF-8, whatever the session's character set is."""
+    return [
+        b"SET @swarmbook_charset = @@character_set_client, character_set_client = utf8mb4",
+        f"USE {quote(database)}".encode(),
+        b"SET character_set_client = @swarmbook_charset",
+    ]
+
+
 def use_database(session: Server, database: str) -> None:
-    """Change the default database. Its name is sent as UTF-8, whatever the session's character set is."""
-    session.run(b"SET @swarmbook_charset = @@character_set_client, character_set_client = utf8mb4")
-    session.run(f"USE {quote(database)}".encode())
-    session.run(b"SET character_set_client = @swarmbook_charset")
+    """Change the default database."""
+    for statement in use_statements(database):
+        session.run(statement)
 
 
 def database_selector(target: Target, session: Server, databases: Collection[str]) -> Callable[[str], None]:
@@ -82,15 +95,17 @@ def database_selector(target: Target, session: Server, databases: Collection[str
 
 
 def describe_failure(label: str, error: SqlFailed) -> str:
-    """Describe a failed statement, without the excerpt that follows a syntax error, which may contain rows."""
-    return f"{label}: " + re.sub(r" near '.*", "", error.seen or "")
+    """Describe a failed statement."""
+    return f"{label}: {without_excerpt(error.seen or '')}"
+
+
+def without_excerpt(message: str) -> str:
+    """Remove the excerpt that follows a syntax error, which may contain rows."""
+    return re.sub(r" near '.*", "", message)
 
 
 def _may_share_batch(statement: Statement) -> bool:
-    if len(statement.data) >= _BATCH_BYTES or not statement.changes_rows:
-        return False
-    # A batch reports only the warnings of its last statement, so text that may be invalid runs alone.
-    return "\N{REPLACEMENT CHARACTER}" not in statement.data.decode(errors="replace")
+    return len(statement.data) < _BATCH_BYTES and statement.changes_rows
 
 
 def _batches(statements: Iterable[LoadStatement]) -> Iterator[list[LoadStatement]]:
@@ -108,7 +123,9 @@ def _batches(statements: Iterable[LoadStatement]) -> Iterator[list[LoadStatement
         yield batch
 
 
-def _run_batch(session: Server, select: Callable[[str], None], batch: list[LoadStatement]) -> str:
+def _run_batch(
+    session: Server, select: Callable[[str], None], batch: list[LoadStatement], warnings: DataWarnings | None
+) -> str:
     """Run some statements, and return why they failed; empty if they succeeded."""
     first = batch[0]
     if len(batch) == 1:
@@ -116,20 +133,24 @@ def _run_batch(session: Server, select: Callable[[str], None], batch: list[LoadS
         sql = replicable(first.statement)
     else:
         label = f"{first.label} to {batch[-1].label}"
-        body = b"".join(entry.statement.data + b"\n;" for entry in batch)
+        body = b"".join(entry.statement.data + b"\n;" + _SHOW_WARNINGS for entry in batch)
         sql = with_standalone_ids(b"BEGIN NOT ATOMIC %s END" % body)
     try:
         select(first.database)
-        # Dumps turn strict mode off, in which case the server replaces invalid characters with question marks.
-        if session.run(sql) and any("Incorrect string value" in warning for warning in session.warnings()):
-            return f"{label}: a string is not valid in its character set; start the file with the right SET NAMES"
+        if warnings is None:
+            session.run(sql)
+        elif change := warnings.first_change(session.warnings_of(sql)):
+            return f"{label}: {change}"
     except SqlFailed as error:
         return describe_failure(label, error)
     return ""
 
 
-def load(target: Target, statements: Iterable[LoadStatement], size: int) -> None:
+def load(target: Target, statements: Iterable[LoadStatement], size: int, warnings: DataWarnings | None = None) -> None:
     """Run statements, and show the progress towards about ``size`` bytes.
+
+    Args:
+        warnings: Decides which warnings stop the load. Rows that are compared afterwards do not need it.
 
     Raises:
         WorldError: A statement failed, or took more than ``wait_timeout`` seconds.
@@ -156,10 +177,11 @@ def load(target: Target, statements: Iterable[LoadStatement], size: int) -> None
         session.connection.in_bulk("load the definitions and rows, in batches of statements"),
         doing(target.node, "loading") as show,
     ):
+        session.rows("SET max_error_count = 65535")
         select = database_selector(target, session, user_databases(target.server))
-        for batch in _batches(adapted(target, statements)):
+        for batch in _batches(statements):
             await_batch()
-            running = pool.submit(_run_batch, session, select, batch)
+            running = pool.submit(_run_batch, session, select, batch, warnings)
             sent += sum(len(entry.statement.data) for entry in batch)
             show(f"loaded {describe_progress(sent, size, sent / (time.monotonic() - started))}")
         await_batch()

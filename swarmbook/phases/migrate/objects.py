@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from pymysql.converters import escape_string
@@ -25,7 +25,7 @@ from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import STRING, Statement, quote, top_level_matches
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.comparison import cluster_definitions, member_differences
-from swarmbook.phases.migrate.load import EXPORT_SETTINGS, LoadStatement, load, prepare_databases
+from swarmbook.phases.migrate.load import EXPORT_SETTINGS, LoadStatement, adapted, load, prepare_databases
 from swarmbook.phases.migrate.rehearsal import Rehearsal, rehearse, replaced_by
 from swarmbook.phases.migrate.source import SESSION, Source, addresses_of, connect
 
@@ -57,27 +57,36 @@ def _with_exact_defaults(server: Server, table: SchemaObject, sql: str) -> str:
     return "\n".join(lines)
 
 
-def source_definitions(source: Source) -> dict[SchemaObject, Definition]:
-    """Read the definitions of all objects to migrate."""
-    definitions = definitions_of(source.server, objects_of(source.server, source.databases))
+def copyable_definitions(server: Server, items: Iterable[SchemaObject]) -> dict[SchemaObject, Definition]:
+    """Read the definitions from which some objects can be created on another server."""
+    definitions = definitions_of(server, items)
     for item, definition in definitions.items():
         if item.kind == "TABLE":
-            sql = _with_exact_defaults(source.server, item, definition.sql)
+            sql = _with_exact_defaults(server, item, definition.sql)
             definitions[item] = replace(definition, sql=sql, sql_mode="ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION")
-        elif alias := _SESSION_COLLATIONS.get((source.book.params.mariadb_version, definition.collation)):
+    return definitions
+
+
+def source_definitions(source: Source) -> dict[SchemaObject, Definition]:
+    """Read the definitions of all objects to migrate."""
+    definitions = copyable_definitions(source.server, objects_of(source.server, source.databases))
+    for item, definition in definitions.items():
+        if alias := _SESSION_COLLATIONS.get((source.book.params.mariadb_version, definition.collation)):
             definitions[item] = replace(definition, collation=alias)
     source.server.rows(SESSION)
     return definitions
 
 
-def creation_statements(source: Source, definitions: Definitions, kinds: Collection[str]) -> Iterator[LoadStatement]:
-    """Yield the statements that create some kinds of objects, each with the settings that it was created with."""
+def creation_statements(
+    server: Server, databases: Iterable[str], definitions: Definitions, kinds: Collection[str]
+) -> Iterator[LoadStatement]:
+    """Yield the statements that create some kinds of a server's objects, each with its original settings."""
 
     def set_collation(database: str, collation: str) -> LoadStatement:
         sql = f"ALTER DATABASE {quote(database)} COLLATE {quote(collation)}"
         return LoadStatement(database, Statement.of(sql), f"the database {database}")
 
-    collations = {database: database_collation(source.server, database) for database in source.databases}
+    collations = {database: database_collation(server, database) for database in databases}
     utf8 = LoadStatement("", Statement(b"SET NAMES utf8mb4"))
     yield utf8
     yield LoadStatement("", Statement.of(EXPORT_SETTINGS))
@@ -102,7 +111,7 @@ def creation_statements(source: Source, definitions: Definitions, kinds: Collect
 def rehearse_copy(source: Source, target: Target, earlier: Collection[SchemaObject] = ()) -> Rehearsal:
     """Create the source's objects in a temporary server. They also replace the objects of an ``earlier`` copy."""
     definitions = source_definitions(source)
-    statements = list(creation_statements(source, definitions, KINDS))
+    statements = list(creation_statements(source.server, source.databases, definitions, KINDS))
     return rehearse(target, statements, source.databases, replaced_by(target, [*definitions, *earlier]))
 
 
@@ -151,4 +160,5 @@ def copy_events(source: Source, target: Target, statuses: Mapping[str, bool]) ->
         status = "ENABLE" if statuses.get(str(event)) else "DISABLE"
         definitions[event] = replace(definition, sql=EVENT_STATUS.sub(status, definition.sql, count=1))
     prepare_databases(target.server, (), events)
-    load(target, creation_statements(source, definitions, ["EVENT"]), size=0)
+    statements = creation_statements(source.server, source.databases, definitions, ["EVENT"])
+    load(target, adapted(target, statements), size=0)

@@ -22,6 +22,7 @@ from swarmbook.components.sql.table_change import (
 )
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.load import (
+    NOT_ENFORCED,
     LoadStatement,
     adapted,
     database_selector,
@@ -30,8 +31,6 @@ from swarmbook.phases.migrate.load import (
     use_database,
 )
 
-#: MySQL prints this after a CHECK constraint that it does not enforce. MariaDB would enforce it.
-NOT_ENFORCED = r"/\*!80016 NOT ENFORCED \*/"
 _OTHER_ENGINES_QUERY = "SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE ENGINE <> 'InnoDB'"
 
 

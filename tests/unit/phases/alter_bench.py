@@ -79,7 +79,7 @@ def bench(servers, tmp_path, monkeypatch):
     def scratch_server(target, definitions):
         temporary.client("DROP DATABASE IF EXISTS app")
         with temporary.session() as admin, temporary.session(scratch._LIMITED_USER) as limited:
-            scratch._create_objects(target.server, admin, definitions)
+            scratch.create_objects(target.server, admin, definitions)
             server = scratch.Scratch(target.server, admin, limited)
             try:
                 yield server

@@ -2,6 +2,8 @@
 
 # ruff: noqa: F811
 
+from unittest.mock import Mock
+
 import pytest
 
 from swarmbook.base.codes import Code
@@ -9,7 +11,7 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.components.sql.replacements import record_replacement, whole_database
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.phases.alter import analysis, step
-from swarmbook.phases.migrate import dump_import, load, rehearsal
+from swarmbook.phases.migrate import dump_import, import_method, load, rehearsal, staging
 
 from .alter_bench import bench, servers  # noqa: F401
 
@@ -102,6 +104,8 @@ def test_an_entry_of_an_older_release_is_refused_after_a_table_that_it_names_is_
 def test_an_import_undoes_a_statement_unless_it_only_adds_rows(bench, monkeypatch, dump, total):
     monkeypatch.setattr(dump_import, "open_target", step.open_target)
     monkeypatch.setattr(dump_import, "member_differences", lambda _: [])
+    # The stock client needs a container. tests/live/test_import_results.py tests that method.
+    monkeypatch.setattr(import_method, "_staged_method", Mock(side_effect=staging.NeedsDirectLoad))
     monkeypatch.setattr(load, "time_zones_restored", step.time_zones_restored)
     monkeypatch.setattr(rehearsal, "scratch_server", lambda target, found, _: analysis.scratch_server(target, found))
     params = bench.book.params

@@ -19,6 +19,7 @@ from swarmbook.components.sql.rewrite import rewrite_for_galera
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.splitting import split, up_section
 from swarmbook.components.sql.statements import Statement
+from swarmbook.phases.migrate.direct_sql import direct_statements
 from swarmbook.phases.migrate.dump import DumpContents, read_dump, scan_dump
 from swarmbook.testing.errors import raises
 
@@ -66,35 +67,44 @@ FORMATS = [bytes, gzip.compress, bz2.compress, lzma.compress, zstandard.compress
 def test_only_the_statements_for_user_tables_are_run(tmp_path, encode):
     (file := tmp_path / "dump").write_bytes(encode(DUMP))
     contents = DumpContents()
-    run = [(entry.database, entry.statement.code.split()[0]) for entry in read_dump(file, "app", contents)]
-    assert run == [("", "SET"), ("shop", "CREATE"), ("shop", "INSERT"), ("shop", "CREATE")]
+    statements = list(read_dump(file, "app", contents))
+    run = [(entry.statement.line, entry.statement.code.split()[0]) for entry in statements if entry.database == "shop"]
+    assert run == [(10, "CREATE"), (11, "COMMIT"), (12, "set"), (13, "INSERT"), (16, "COMMIT"), (18, "CREATE")]
+    direct = [(entry.database, entry.statement.code.split()[0]) for entry in direct_statements(statements)]
+    assert direct == [("", "SET"), ("shop", "CREATE"), ("shop", "INSERT"), ("shop", "CREATE")]
+    assert contents.skipped.total() == 7
     assert contents.changed == {SchemaObject("shop", "t")}
     assert contents.created == {SchemaObject("shop", "t"), SchemaObject("shop", "x", "TRIGGER")}
 
 
 @pytest.mark.parametrize("encode", FORMATS)
-def test_a_dump_truncated_at_any_point_is_refused(tmp_path, encode):
+def test_a_dump_truncated_at_any_point_after_its_first_line_is_refused(tmp_path, encode):
     data = encode(DUMP)
-    for size in range(0, len(data) - 1, 7):
+    for size in range(DUMP.index(b"\n"), len(data) - 1, 7):
         (file := tmp_path / str(size)).write_bytes(data[:size])
         with raises(Code.DUMP_INVALID):
             scan_dump(file, "app")
 
 
+def test_a_script_is_not_taken_for_a_truncated_dump(tmp_path):
+    script = "/*!40101 SET @OLD_CHARACTER_SET_CLIENT=@@CHARACTER_SET_CLIENT */;\nCREATE TABLE t (n INT)"
+    (file := tmp_path / "install.sql").write_text(script)
+    assert scan_dump(file, "app").created == {SchemaObject("app", "t")}
+
+
 @pytest.mark.parametrize(
     "extra",
-    [
-        b"\\! touch x;",
-        b"system touch x;",
-        b"ROLLBACK;",
-        b"-- Rollback\nDROP TABLE t;",
-        b"SHOW TABLES\\G\nDO 1;",
-        b"DROP SCHEMA shop;",
-        b"SHUTDOWN;",
-    ],
+    [b"\\! touch x;", b"system touch x;", b"ROLLBACK;", b"SHOW TABLES\\G\nDO 1;", b"DROP SCHEMA shop;", b"SHUTDOWN;"],
 )
-def test_a_statement_that_dump_programs_never_write_is_refused(tmp_path, extra):
+def test_a_statement_that_dump_programs_never_write_is_not_loaded_directly(tmp_path, extra):
+    (whole := tmp_path / "whole").write_bytes(DUMP)
+    assert not scan_dump(whole, "app").outline.unsupported
     (file := tmp_path / "dump").write_bytes(DUMP + extra)
+    assert scan_dump(file, "app").outline.unsupported
+
+
+def test_a_comment_that_may_open_a_down_section_is_refused(tmp_path):
+    (file := tmp_path / "dump").write_bytes(DUMP + b"-- Rollback\nDROP TABLE t;")
     with raises(Code.DUMP_INVALID):
         scan_dump(file, "app")
 
@@ -176,7 +186,9 @@ def test_use_needs_no_semicolon_and_the_trailer_of_percona_server_is_skipped(tmp
     trailer = ("PREPARE s FROM @disable_bulk_load", "EXECUTE s", "DEALLOCATE PREPARE s")
     script = "USE shop\nCREATE TABLE t (n INT);" + "".join(f"/*!50112 {sql} */;" for sql in trailer)
     (file := tmp_path / "dump").write_text(script)
-    assert [entry.database for entry in scan_dump(file, "app").outline] == ["shop"]
+    outline = scan_dump(file, "app").outline
+    assert [entry.database for entry in outline.statements] == ["shop"]
+    assert not outline.unsupported
 
 
 def test_the_command_for_a_folder_joins_one_database_in_a_loadable_order(tmp_path):

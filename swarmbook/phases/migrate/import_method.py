@@ -1,0 +1,116 @@
+"""The two ways to import a file: through the stock client on a temporary server, or directly."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
+from swarmbook.components.sql.target import Target, required_space
+from swarmbook.phases.migrate.direct_sql import direct_statements
+from swarmbook.phases.migrate.dump_file import invalid_dump_error
+from swarmbook.phases.migrate.load import adapted, load
+from swarmbook.phases.migrate.rehearsal import Rehearsal, rehearse
+from swarmbook.phases.migrate.staged_copy import copy_staged, rehearse_staged, staged_size
+from swarmbook.phases.migrate.staging import ImportFile, NeedsDirectLoad, StagedResult, data_warnings, stage
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Probe, number
+
+_DOCKER_FREE_SPACE = Probe(
+    sh('df --output=avail -B1 "$(docker info -f {{.DockerRootDir}})" | tail -n 1 | as free'),
+    lambda facts: number("".join(facts["free"]).strip()),
+)
+#: With indexes and partly filled pages, tables can take this many times the size of their dump.
+_TABLE_BYTES_PER_FILE_BYTE = 3
+
+
+@dataclass(frozen=True)
+class ImportMethod:
+    """The way in which a file is imported, and its effects.
+
+    Args:
+        databases: The databases that the import needs or changes.
+        skipped: The number of statements that do not run, by kind.
+        staged: What the stock client makes of the file; None for a direct load.
+        direct_reason: Why the file is loaded directly.
+    """
+
+    rehearsal: Rehearsal
+    databases: Sequence[str]
+    skipped: Counter[str]
+    staged: StagedResult | None = None
+    direct_reason: str = ""
+
+
+def _require_room_for_a_copy(target: Target, size: int) -> None:
+    free = target.book.fleet[target.node].ask(_DOCKER_FREE_SPACE, quiet=True)
+    # The temporary server and the writer's own tables may share a disk.
+    if free < _TABLE_BYTES_PER_FILE_BYTE * size + required_space(size, target.book.params.mariadb_binlog_days):
+        raise NeedsDirectLoad(f"Docker's folder on {target.node} has no room for a temporary copy")
+
+
+def _staged_method(target: Target, file: ImportFile) -> ImportMethod:
+    _require_room_for_a_copy(target, file.contents.size)
+    with stage(target, file) as staged:
+        target.require_capacity(max(staged_size(staged), file.contents.size))
+        try:
+            rehearsal = rehearse_staged(target, file, staged)
+        except UsageError as error:
+            if file.contents.outline.unsupported:
+                raise
+            # A server accepts some definitions only in the order or the form in which the file has them.
+            raise NeedsDirectLoad(f"its result cannot be created again: {error.seen or error}") from None
+    return ImportMethod(rehearsal, staged.result.databases, +file.contents.skipped, staged=staged.result)
+
+
+def _direct_method(target: Target, file: ImportFile, reason: str) -> ImportMethod:
+    contents = file.contents
+    if contents.outline.unsupported:
+        raise invalid_dump_error(
+            file.path,
+            f"{contents.outline.unsupported}, which an import runs only on a temporary server; but {reason}",
+            f"to run its statements on the cluster itself: swarmbook alter PARAMS --file {file.path}",
+        )
+    target.require_capacity(contents.size)
+    rehearsal = rehearse(target, [*file.settings, *contents.outline.statements], contents.databases, file.dropped)
+    databases = contents.databases | {item.database for item in (*rehearsal.overwritten, *rehearsal.created)}
+    skipped = contents.skipped + contents.outline.skipped
+    return ImportMethod(rehearsal, sorted(databases), skipped, direct_reason=reason)
+
+
+def choose_method(target: Target, file: ImportFile) -> ImportMethod:
+    """Prefer the stock client on a temporary server, whose result can be compared with the cluster.
+
+    Raises:
+        UsageError: The file would fail, or the cluster cannot hold its result.
+    """
+    try:
+        return _staged_method(target, file)
+    except NeedsDirectLoad as reason:
+        return _direct_method(target, file, str(reason))
+
+
+def fill_cluster(target: Target, file: ImportFile, method: ImportMethod, drop_replaced: Callable[[], None]) -> None:
+    """Bring a file's result into the cluster.
+
+    Args:
+        drop_replaced: Makes the first changes. It is called after everything that can be tried has succeeded.
+    """
+    if method.staged is None:
+        drop_replaced()
+        warnings = data_warnings(file.contents, method.rehearsal.created)
+        load(target, adapted(target, direct_statements(file.statements())), file.contents.size, warnings)
+        return
+    with contextlib.suppress(NeedsDirectLoad), stage(target, file) as staged:
+        if staged.result == method.staged:
+            copy_staged(target, staged, drop_replaced)
+            return
+    raise UsageError(
+        "the file now has another result than in the plan; nothing was changed",
+        where=str(file.path),
+        next="stop other changes to its tables, and repeat the command",
+        code=Code.MIGRATION_REFUSED,
+    )
