@@ -1,13 +1,15 @@
 """An import gives the dumped database, deletes only what its plan lists, and can be repeated safely."""
 
 import json
+import re
 
 import pytest
 
+from swarmbook.model.change import Action
 from swarmbook.model.plan import read_plan
 
 from . import sources
-from .test_migrate import address, app, empty, everywhere, lab, root  # noqa: F401
+from .test_migrate import address, app, checks, empty, everywhere, killed_after, lab, root  # noqa: F401
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("empty")]
 
@@ -20,6 +22,133 @@ def cluster(lab):  # noqa: F811
 def load(cluster, contents, *options):
     (cluster.home / "dump.sql").write_bytes(contents if isinstance(contents, bytes) else contents.encode())
     return cluster.book("migrate", "--dump", "dump.sql", *options)
+
+
+def planned_import(cluster, contents, **parameters):
+    """Return the changes of the plan, by their action."""
+    (cluster.home / "dump.sql").write_text(contents)
+    cluster.book("plan", "--for", "migrate", "--out", "plan.json", migrate_dump="dump.sql", **parameters).expect(0)
+    steps = read_plan(cluster.home / "plan.json").steps
+    return {change.action: change for step in steps for change in step.changes}
+
+
+def compared_tables(cluster):
+    return int(checks(cluster)["tables whose rows were compared"].seen)
+
+
+INSTALLER = """CREATE TABLE IF NOT EXISTS version (n INT PRIMARY KEY);
+DELIMITER //
+CREATE PROCEDURE install(name TEXT) BEGIN
+  EXECUTE IMMEDIATE CONCAT('CREATE TABLE ', name, ' (id INT AUTO_INCREMENT PRIMARY KEY, word TEXT)');
+END//
+DELIMITER ;
+CALL install('words');
+DROP PROCEDURE install;
+CREATE TEMPORARY TABLE staged SELECT 'a' word UNION SELECT 'b';
+INSERT INTO words (word) SELECT word FROM staged ORDER BY word;
+BEGIN; DELETE FROM words; ROLLBACK;
+SELECT COUNT(*) INTO @count FROM words;
+PREPARE note FROM 'INSERT INTO version VALUES (?)';
+EXECUTE note USING @count;
+ALTER TABLE words ADD token UUID DEFAULT UUID();
+GRANT ALL ON app.* TO stranger;
+DELIMITER //
+"""
+
+
+def test_a_script_with_procedures_and_transactions_gives_the_result_of_the_stock_client(cluster):
+    reason = planned_import(cluster, INSTALLER)[Action.IMPORT_DUMP].because
+    assert re.findall(r"app\.\w+|GRANT", reason) == ["app.version", "app.words", "GRANT"]
+    for options in ([], ["--again", "--yes"]):
+        load(cluster, INSTALLER, *options).expect(0)
+        assert compared_tables(cluster) == 2
+        assert everywhere(cluster, "SELECT id, word, n FROM words, version").split() == ["1", "a", "2", "2", "b", "2"]
+        assert len(set(everywhere(cluster, "SELECT token FROM words").split())) == 2
+    assert root(cluster, "SELECT 1 FROM mysql.user WHERE User = 'stranger'") == ""
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "INSERT INTO t VALUES (2, '🙂'); INSERT INTO t VALUES (3, 'a');",
+        "UPDATE t SET s = 'longer than the column'; DO 1;",
+        "DELIMITER //\nCREATE PROCEDURE p() BEGIN INSERT INTO t VALUES (2, '🙂'); DELETE FROM t WHERE id = 9; END//\nCALL p()//",
+    ],
+)
+def test_a_warning_about_changed_data_fails_the_import(cluster, change):
+    start = "SET NAMES utf8, sql_mode = ''; CREATE TABLE t (id INT PRIMARY KEY, s CHAR(9)); INSERT t SET id = 1;\n"
+    load(cluster, start + change).refused(2, "warning")
+    assert app(cluster, "SHOW TABLES") == []
+
+
+def test_a_direct_load_stops_at_a_warning_about_changed_data(cluster):
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY, s CHAR(9)) SELECT 1 id")
+    rows = "INSERT INTO t VALUES (2, '🙂'); INSERT INTO t VALUES (3, 'a');"
+    load(cluster, f"SET NAMES utf8, sql_mode = ''; {rows}", "--yes").refused(3, "warning 1366")
+    load(cluster, "INSERT INTO t VALUES (4, '🙂');", "--yes").expect(0)
+    assert compared_tables(cluster) == 0
+    assert everywhere(cluster, "SELECT s FROM t WHERE id = 4") == "🙂"
+
+
+def test_a_call_on_existing_rows_is_left_to_alter(cluster):
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY) SELECT 1 id")
+    app(cluster, "CREATE PROCEDURE renumber() UPDATE t SET id = id + 1")
+    load(cluster, "CALL renumber();", "--yes").refused(2, "alter")
+    assert everywhere(cluster, "SELECT id FROM t") == "1"
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "source /etc/hostname",
+        "system true",
+        "DO 1 \\! true",
+        "LOAD DATA INFILE '/etc/hostname' INTO TABLE t",
+        "LOAD DATA LOCAL INFILE '/etc/hostname' INTO TABLE t",
+        "EXECUTE IMMEDIATE 'CREATE USER stranger'",
+    ],
+)
+def test_a_file_cannot_read_files_run_programs_or_create_accounts(cluster, statement):
+    load(cluster, f"CREATE TABLE t (s CHAR(99) PRIMARY KEY);\n{statement};\n").refused(2)
+    assert app(cluster, "SHOW TABLES") == []
+
+
+def test_the_triggers_of_an_empty_table_fire_once_and_stay(cluster):
+    app(cluster, "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, n INT)")
+    app(cluster, "CREATE TABLE audit (n INT PRIMARY KEY)")
+    app(cluster, "CREATE TRIGGER doubled BEFORE INSERT ON t FOR EACH ROW SET NEW.n = NEW.n * 2")
+    app(cluster, "CREATE TRIGGER noted AFTER INSERT ON t FOR EACH ROW INSERT INTO audit VALUES (NEW.n)")
+    (cluster.home / "dump.sql").write_text("INSERT INTO t (n) VALUES (1), (2);")
+    killed = cluster.book("migrate", "--dump", "dump.sql", env=killed_after("DROP TRIGGER"))
+    assert killed.code
+    assert len(app(cluster, "SHOW TRIGGERS")) < 2
+    cluster.book("migrate", "--dump", "dump.sql").expect(0)
+    assert compared_tables(cluster) == 2
+    app(cluster, "INSERT INTO t (n) VALUES (3)")
+    assert everywhere(cluster, "SELECT n FROM t JOIN audit USING (n) ORDER BY n").split() == ["2", "4", "6"]
+
+
+def test_a_dump_for_another_database_defines_nothing_in_its_original_database(cluster):
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY)")
+    root(cluster, "CREATE OR REPLACE DATABASE second; GRANT ALL ON second.* TO app")
+    dump = """-- MariaDB dump 10.19
+        CREATE TABLE `t` (id INT PRIMARY KEY);
+        /*!50003 CREATE*/ /*!50003 TRIGGER app.sale BEFORE INSERT ON app.t FOR EACH ROW SET NEW.id = 0 */;
+        -- Dump completed"""
+    load(cluster, dump, "--database", "second", "--yes").refused(2, "app.sale")
+    assert app(cluster, "SHOW TRIGGERS") == []
+    assert root(cluster, "SHOW TABLES FROM second; DROP DATABASE second; REVOKE ALL ON second.* FROM app") == ""
+
+
+def test_a_function_of_mysql_compares_its_argument_with_a_column(cluster):
+    dump = """-- MySQL dump 10.13  Distrib 5.7.44, for Linux (x86_64)
+        CREATE TABLE `t` (id INT PRIMARY KEY, code VARCHAR(9)) DEFAULT CHARSET=utf8mb4;
+        INSERT INTO `t` VALUES (7,'a');
+        CREATE FUNCTION plain(wanted VARCHAR(9)) RETURNS INT RETURN (SELECT id FROM t WHERE code = wanted);
+        CREATE FUNCTION named(wanted VARCHAR(9) CHARSET utf8mb4) RETURNS INT RETURN (SELECT id FROM t WHERE code = wanted);
+        -- Dump completed"""
+    load(cluster, dump).expect(0)
+    assert app(cluster, "SELECT plain('a'), named('a')") == [(7, 7)]
 
 
 def test_a_script_gets_the_ids_collation_and_cascades_of_a_standalone_server(cluster):
@@ -101,10 +230,11 @@ def test_the_plan_lists_everything_that_is_replaced_or_deleted(cluster):
     [
         "CREATE TABLE t (id BIGINT PRIMARY KEY);",
         "CREATE TABLE t (id INT PRIMARY KEY); CREATE TABLE u (s TEXT COLLATE unknown);",
-        "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (2); ALTER TABLE t ADD u UUID DEFAULT UUID();",
+        "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (2), (2);",
+        "CREATE TABLE t (id INT PRIMARY KEY); BEGIN; INSERT INTO t VALUES (2);",
     ],
 )
-def test_nothing_is_dropped_for_definitions_that_the_cluster_cannot_hold(cluster, script):
+def test_nothing_is_dropped_for_a_file_that_fails(cluster, script):
     app(cluster, "CREATE TABLE t (id INT PRIMARY KEY) SELECT 1 id")
     app(cluster, "CREATE TABLE child (id INT PRIMARY KEY REFERENCES t (id))")
     load(cluster, script, "--yes").refused(2)

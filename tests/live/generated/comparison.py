@@ -16,6 +16,7 @@ from .. import sources
 from ..conftest import Done, environment, program, until
 from .changes import RANDOM_COLUMN, generate_changes
 from .contents import differences, read_database
+from .programs import program_of
 from .report import Report
 from .servers import literal, open_member, open_reference, quote, script_of
 from .tables import Generator
@@ -57,6 +58,7 @@ def compare_with_stock(params_file, home, *, tables, seed, only=COMMANDS, swarmb
         if "import" in only:
             comparison.import_dump()
             comparison.import_script()
+            comparison.import_program(random.Random(seed))
         if "copy" in only:
             comparison.copy()
         if "restore" in only or "alter" in only:
@@ -150,6 +152,13 @@ class Comparison:
             self.reference.load("mysql", re.sub(rb"(?m)^LOCK TABLES .*", b"", dump))
             if self._succeeds("import of a dump", "migrate", "--dump", self._file(dump)):
                 self._compare("import of a dump", database, read_database(self.reference, database))
+
+    def import_program(self, rng):
+        label = "import of a script with CALL and PREPARE"
+        script = program_of(self.tables, rng)
+        with self._database(_COLLATION, script) as database:
+            if self._succeeds(label, "migrate", "--dump", self._file(script), "--database", database):
+                self._compare(label, database, read_database(self.reference, database), self._random_columns)
 
     def import_script(self):
         label = "import of a script"
@@ -250,12 +259,12 @@ class Comparison:
         return file
 
     @contextlib.contextmanager
-    def _database(self, cluster_collation="DEFAULT"):
+    def _database(self, cluster_collation="DEFAULT", script=None):
         """Yield a new database that has the tables on the reference server, and is empty on the cluster."""
         name = self.prefix + secrets.token_hex(4)
         user = literal(self.cluster.user)
         self.reference.rows(f"CREATE DATABASE {quote(name)} COLLATE {_COLLATION}")
-        self.reference.load(name, self._script(explicit_ids=False))
+        self.reference.load(name, script or self._script(explicit_ids=False))
         self.cluster.writer.rows(f"CREATE DATABASE {quote(name)} COLLATE {cluster_collation}")
         self.cluster.writer.rows(f"GRANT ALL ON {quote(name)}.* TO {user}")
         try:
