@@ -1,6 +1,6 @@
 """Compare `swarmbook alter` and `swarmbook migrate --dump` with a plain ALTER TABLE and a piped dump.
 
-Usage: python -m benchmarks.schema [--only alter index import cutover] [--gb 1] [--params FILE]
+Usage: python -m benchmarks.schema [--only alter index import script cutover] [--gb 1] [--params FILE]
 
 Without --params, it builds a temporary lab. The cutover is compared with a failover after a killed writer.
 """
@@ -12,6 +12,7 @@ import contextlib
 import itertools
 import os
 import random
+import resource
 import subprocess
 import sys
 import tempfile
@@ -116,15 +117,37 @@ def _dump(gb: float) -> Iterator[str]:
         yield "INSERT INTO `t` VALUES\n" + ",\n".join(rows) + ";\n"
 
 
-def _import(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
+def _inserts(count: int) -> Iterator[str]:
+    yield f"CREATE TABLE t {_TABLE};\n"
+    for number in range(count):
+        yield f"INSERT INTO t VALUES ({number}, {number}, '{random.randbytes(20).hex()}');\n"
+
+
+def _compare_imports(lab: DrillLab, options: argparse.Namespace, lines: Iterator[str]) -> tuple[float, float]:
+    """Return the seconds of an import, and of the same file piped into the writer."""
     client = f"docker exec -i $(docker ps -qf name=galera_{lab.writer}) mariadb app"
     with tempfile.NamedTemporaryFile("w+") as file:
-        file.writelines(_dump(options.gb))
+        file.writelines(lines)
         file.seek(0)
         ssh = ["ssh", "-F", str(lab.book.cluster.ssh_config), lab.writer, client]
         piped = _seconds(lambda: subprocess.run(ssh, stdin=file, check=True))
         _clear(lab)
-        return _seconds(lambda: _swarmbook("migrate", options.params, "--dump", file.name)), piped
+        imported = _seconds(lambda: _swarmbook("migrate", options.params, "--dump", file.name))
+        _clear(lab)
+    peak_mb = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss / 1024
+    print(f"imported in {imported:.1f} s; largest process so far: {peak_mb:.0f} MB", flush=True)
+    return imported, piped
+
+
+def _import(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
+    return _compare_imports(lab, options, _dump(options.gb))
+
+
+def _script(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
+    """Measure 5,000 single-row inserts. The time of a script with one row is subtracted from the import's."""
+    fixed, _ = _compare_imports(lab, options, _inserts(1))
+    imported, piped = _compare_imports(lab, options, _inserts(5000))
+    return imported - fixed, piped
 
 
 def _cutover(lab: DrillLab, options: argparse.Namespace) -> tuple[float, float]:
@@ -168,7 +191,7 @@ def _clear(lab: DrillLab) -> None:
 
 def main() -> None:
     """Print each measurement, its baseline and their ratio."""
-    measurements = {"alter": _alter, "index": _index, "import": _import, "cutover": _cutover}
+    measurements = {"alter": _alter, "index": _index, "import": _import, "script": _script, "cutover": _cutover}
     parser = argparse.ArgumentParser(prog="python -m benchmarks.schema")
     parser.add_argument("--only", nargs="+", choices=measurements, default=list(measurements))
     parser.add_argument("--gb", type=float, default=1.0, help="size of the dump")

@@ -247,7 +247,7 @@ def _describe(method: ImportMethod) -> str:
     rehearsal = method.rehearsal
     parts = []
     for kind in KINDS:
-        if names := [str(item) for item in rehearsal.created if item.kind == kind]:
+        if names := sorted(str(item) for item in rehearsal.created if item.kind == kind):
             parts.append(f"{kind.lower()}: {', '.join(names)}")
     if any(item.kind == "EVENT" for item in rehearsal.created):
         parts.append("unless they are disabled, these events start to run")
