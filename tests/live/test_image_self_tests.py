@@ -137,7 +137,7 @@ def test_the_consul_image_has_its_licence(docker_engine):
         ("sed -i 's/socat -b 65536/socat/; s/[*]retry=[*])/never)/' /usr/bin/wsrep_sst_mariabackup", ""),
         ("sed -i s/SSL_shutdown/SSL_shutdowX/g /usr/lib/galera/safe_tls_shutdown.so", "SSL_shutdown"),
         ("sed -i s/DEFINER/DEFINEX/ /usr/lib/mysql/plugin/prefer_innodb.so", "definers"),
-        ("cp /usr/lib/galera/libgalera_smm.so /usr/lib/galera/safe_ddl.so", "safe_ddl"),
+        ("sed -i s,galera/safe_ddl.so,galera/libgalera_smm.so, /usr/share/swarmbook/self-test", "safe_ddl"),
     ],
     ids=[
         "intact",
