@@ -12,7 +12,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.backup.repository import owner_of
 from swarmbook.components.galera.members import service_name
-from swarmbook.components.galera.replication_source import fence_probe, source_of
+from swarmbook.components.galera.replication_source import FENCE_PREFIX, fence_probe, source_of
 from swarmbook.diagnosis.status import NodeStatus
 from swarmbook.ssh.hosts import Host
 
@@ -26,6 +26,7 @@ class FenceKind(str, Enum):
     SETUP = "standby setup is unfinished"
     SOURCE = "read-only since a switchover"
     STANDBY = "switchover is unfinished"
+    UNKNOWN = "read-only for an unknown reason"
 
 
 @dataclass(frozen=True)
@@ -60,6 +61,8 @@ def find_fence(book: Book, rows: list[NodeStatus]) -> Fence | None:
     if not nodes:
         return None
     fenced_for = _read_fence(book, nodes)
+    if fenced_for is None:
+        return Fence(FenceKind.UNKNOWN)
     source_owner = ""
     source_fenced_for = ""
     # A standby's status must also work while its source is lost.
@@ -67,18 +70,22 @@ def find_fence(book: Book, rows: list[NodeStatus]) -> Fence | None:
         if not fenced_for and (source := source_of(book)):
             source_owner = source.owner
             with Book("", source.params, cluster=source.cluster) as source_side:
-                source_fenced_for = _read_fence(source_side, source.params.members())
+                source_fenced_for = _read_fence(source_side, source.params.members()) or ""
     return classify_fence(owner_of(book), fenced_for, source_owner, source_fenced_for)
 
 
-def _read_fence(book: Book, nodes: list[str]) -> str:
-    def ask(host: Host) -> str:
-        try:
-            return host.ask(fence_probe(service_name(book.params, host.name)), quiet=True)
-        except SwarmbookError:
-            return ""
+def _read_fence(book: Book, nodes: list[str]) -> str | None:
+    """Return the cluster for which these members were made read-only, or None if no member answers."""
 
-    return next(filter(None, book.fleet.each(ask, nodes).values()), "")
+    def ask(host: Host) -> str | None:
+        try:
+            answer = host.ask(fence_probe(service_name(book.params, host.name)), quiet=True)
+        except SwarmbookError:
+            return None
+        return answer.removeprefix(FENCE_PREFIX) if answer.startswith(FENCE_PREFIX) else None
+
+    answers = [answer for answer in book.fleet.each(ask, nodes).values() if answer is not None]
+    return max(answers, default=None)
 
 
 def mark_fenced(rows: list[NodeStatus], fence: Fence | None) -> list[NodeStatus]:
@@ -95,7 +102,9 @@ def describe_fence(book: Book, fence: Fence | None) -> str:
     """Explain why the cluster is read-only, and give the next command. Empty if there is no fence."""
     if fence is None:
         return ""
-    if fence.kind is FenceKind.SETUP:
+    if fence.kind is FenceKind.UNKNOWN:
+        lines = ["This cluster is read-only, and no member has reported why.", "To ask again: swarmbook status PARAMS"]
+    elif fence.kind is FenceKind.SETUP:
         lines = [
             "This cluster is read-only, but has not started to replicate.",
             "To finish its setup: swarmbook standby PARAMS",

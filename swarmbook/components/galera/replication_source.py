@@ -21,6 +21,7 @@ from swarmbook.state.pki import KeyUsage, Purpose, reason_to_renew
 
 #: The file names of the TLS secrets with which a standby's members connect to the source.
 SECRETS = ("source_ca.pem", "source_cert.pem", "source_key.pem")
+FENCE_PREFIX = "for:"
 _SOURCE_QUERY = "SELECT source FROM swarmbook.following WHERE id = 1 AND wanted = 1"
 
 
@@ -72,8 +73,11 @@ def replication_source_probe(service: str) -> Probe[str]:
 
 
 def fence_probe(service: str) -> Probe[str]:
-    """Build a probe for the cluster for which this cluster was made read-only without replicating. Empty if none."""
-    return _source_probe(service, f"{_SOURCE_QUERY} AND hosts = ''")
+    """Build a probe for the cluster for which this cluster was made read-only without replicating.
+
+    The answer is that cluster or an empty string, after ``FENCE_PREFIX``. It lacks the prefix if the query failed.
+    """
+    return _source_probe(service, f"SELECT CONCAT('{FENCE_PREFIX}', IFNULL(({_SOURCE_QUERY} AND hosts = ''), ''))")
 
 
 def _source_probe(service: str, query: str) -> Probe[str]:

@@ -126,11 +126,10 @@ def prove(book: Book) -> Table | list[Check]:
                 comparison = [_replay_check(node, reached), _compare_with_sample(book, host, planned.sample)]
                 has_compared = bool(planned.sample.digests)
             else:
-                checksums = _compare_with_member(
+                checksums, has_compared = _compare_with_member(
                     book, host, member, folder=folder, snapshot=snapshot, restored=restored
                 )
                 comparison = [checksums]
-                has_compared = checksums.seen.startswith(_MATCHING)
         finally:
             host.run(cleanup_command(_SERVER_CONTAINER, work), check=False)
         rows = [
@@ -262,31 +261,22 @@ def _check_restored_tables(book: Book, host: Host, image: str, work: str) -> Tab
 
 def _compare_with_member(
     book: Book, host: Host, member: str, folder: str, snapshot: Snapshot, restored: TableReport
-) -> Check:
-    """Compare the checksums with those of a live member, if nothing was committed since the backup."""
-    name = id_of("table checksums, compared with the member")
-    expected = "the same for every table"
+) -> tuple[Check, bool]:
+    """Compare the checksums with those of a live member, if nothing was committed since the backup.
+
+    Returns:
+        The check, and whether any table was compared.
+    """
+    check = partial(
+        Check, host.name, id_of("table checksums, compared with the member"), wanted="the same for every table"
+    )
     for _ in range(2):
         if host.ask(member_position_probe(member, folder)).position != snapshot.position:
-            return Check(
-                host.name,
-                name,
-                wanted=expected,
-                seen=id_of("not comparable, because of commits since the backup"),
-                ok=True,
-            )
+            return check(seen=id_of("not comparable, because of commits since the backup"), ok=True), False
         live = host.ask(table_report_probe(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
         if host.ask(member_position_probe(member, folder)).position == snapshot.position:
             matching, different = compare_checksums(restored, live)
-            return Check(
-                host.name,
-                name,
-                wanted=expected,
-                seen=f"different: {', '.join(different)}"
-                if different
-                else f"{_MATCHING} {format_count(matching, 'table')}",
-                ok=not different,
-            )
-    return Check(
-        host.name, name, wanted=expected, seen=id_of("not comparable, because of commits during the test"), ok=True
-    )
+            if different:
+                return check(seen=f"different: {', '.join(different)}", ok=False), True
+            return check(seen=f"{_MATCHING} {format_count(matching, 'table')}", ok=True), matching > 0
+    return check(seen=id_of("not comparable, because of commits during the test"), ok=True), False

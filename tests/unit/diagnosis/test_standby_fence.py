@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -42,6 +43,21 @@ def test_a_standby_is_not_promoted_for_a_switchover_to_another_cluster(source_fe
 
 def test_a_cluster_with_a_writer_is_not_queried() -> None:
     assert find_fence(Book("", Params()), [member("writer"), member("fenced")]) is None
+
+
+@pytest.mark.parametrize(
+    ("answers", "expected"),
+    [
+        (["", ""], Fence(FenceKind.UNKNOWN)),
+        (["", "for:"], None),
+        (["for:far/galera", ""], Fence(FenceKind.SOURCE, "far")),
+    ],
+)
+def test_a_failed_query_is_not_taken_for_a_healthy_standby(answers: list[str], expected: Fence | None) -> None:
+    hosts = [Mock(ask=Mock(return_value=answer)) for answer in answers]
+    book = Mock(params=Params())
+    book.fleet.each = lambda ask, _: dict(enumerate(map(ask, hosts)))
+    assert find_fence(book, [member("replica"), member("standby")]) == expected
 
 
 @pytest.mark.parametrize("kind", FenceKind)
