@@ -31,7 +31,7 @@ class Standalone:
 
 
 @contextlib.contextmanager
-def standalone_server() -> Iterator[Standalone]:
+def standalone_server(*server_options: str) -> Iterator[Standalone]:
     with tempfile.TemporaryDirectory() as folder:
         options = ["--no-defaults", f"--user={getpass.getuser()}", f"--datadir={folder}/data"]
         # A server that starts deletes the temporary tables of all servers that share its tmpdir.
@@ -41,7 +41,8 @@ def standalone_server() -> Iterator[Standalone]:
         subprocess.run([*install, "--auth-root-authentication-method=normal"], check=True, stdout=subprocess.DEVNULL)
         socket = Path(folder, "socket")
         start = ["mariadbd", *options, f"--socket={socket}", "--skip-networking", "--character-set-server=utf8mb4"]
-        with subprocess.Popen([*start, "--innodb-flush-log-at-trx-commit=0"], stderr=subprocess.DEVNULL) as process:
+        start += ["--innodb-flush-log-at-trx-commit=0", *server_options]
+        with subprocess.Popen(start, stderr=subprocess.DEVNULL) as process:
             try:
                 until(socket.exists)
                 yield Standalone(str(socket))

@@ -10,6 +10,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import shell_quoted
 from swarmbook.components.backup.binlog import MAGIC, InvalidStream, Reader, StreamContents
+from swarmbook.components.backup.insert_checks import without_insert_checks
 from swarmbook.components.backup.restic import SEGMENT_FILE, Restic
 from swarmbook.model.archive import Segment
 from swarmbook.model.gtids import gtids_ahead_of
@@ -76,9 +77,12 @@ class RelayLog:
             WorldError: A segment cannot be read, or overlaps the backup.
             UsageError: A segment does not continue the preceding transactions.
         """
+        yield MAGIC
+        yield from without_insert_checks(self._events())
+
+    def _events(self) -> Iterator[bytes]:
         plan = self._plan
         latest = None if plan.base.token else plan.base.completed_at + _BACKUP_TIME_TOLERANCE
-        yield MAGIC
         for part in plan.ranges:
             reader = Reader(plan.source, after=part.after, through=part.through, before=plan.before, keeps_events=True)
             for _ in stream_segment(self._restic, part.segment, reader, self._stall_s):

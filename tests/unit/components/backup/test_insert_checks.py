@@ -1,0 +1,69 @@
+"""A real replication thread applies a real binary log whose inserts are not checked."""
+
+import subprocess
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from swarmbook.components.backup import insert_checks
+from swarmbook.components.backup.applier import RELAY_INDEX, RELAY_LOG, applier_options, apply_command
+from swarmbook.components.backup.binlog import MAGIC
+from swarmbook.components.backup.insert_checks import without_insert_checks
+from tests.unit.mariadb import standalone_server
+
+pytestmark = pytest.mark.slow
+#: The log lacks the parent 1, so the replica rejects its children unless the checks are off.
+SCRIPT = """CREATE DATABASE app; USE app;
+CREATE TABLE parent (id INT PRIMARY KEY);
+CREATE TABLE child (id INT PRIMARY KEY, parent INT REFERENCES parent (id) ON DELETE CASCADE);
+CREATE TABLE cleanup (id INT PRIMARY KEY);
+CREATE TRIGGER cleaned AFTER INSERT ON cleanup FOR EACH ROW DELETE FROM parent WHERE id = NEW.id;
+SET sql_log_bin = 0; INSERT INTO parent VALUES (1); SET sql_log_bin = 1;
+INSERT INTO parent VALUES (2), (3);
+BEGIN;
+INSERT INTO child SELECT seq, 1 + seq % 3 FROM seq_1_to_3000;
+DELETE FROM parent WHERE id = 2;
+INSERT INTO cleanup VALUES (3);
+COMMIT;
+SELECT @@gtid_binlog_pos; FLUSH BINARY LOGS"""
+
+
+@pytest.fixture(scope="module", params=["--binlog-checksum=NONE", "--log-bin-compress", "--binlog-checksum=CRC32"])
+def log(request, tmp_path_factory):
+    """Return the events of a log, and its last GTID."""
+    folder = tmp_path_factory.mktemp("logs")
+    with standalone_server(f"--log-bin={folder}/log", "--binlog-format=ROW", "--server-id=7", request.param) as source:
+        gtid = source.client(SCRIPT)
+    return (folder / "log.000001").read_bytes().removeprefix(MAGIC), gtid
+
+
+def replayed(folder, events, gtid):
+    """Return the applier's report, and the number of children by parent."""
+    (folder / RELAY_LOG).write_bytes(MAGIC + events)
+    (folder / RELAY_INDEX).write_text(f"{folder / RELAY_LOG}\n")
+    with standalone_server(*applier_options(str(folder))) as replica:
+        client = ["mariadb", "--no-defaults", f"--socket={replica.socket}", "-uroot"]
+        report = subprocess.check_output(["sh", "-c", str(apply_command(client, gtid))], text=True)
+        return report, replica.client("SELECT parent, COUNT(*) FROM app.child GROUP BY parent").split()
+
+
+def test_inserts_are_not_checked_and_deletes_still_cascade(log, tmp_path_factory):
+    events, gtid = log
+    report, children = replayed(tmp_path_factory.mktemp("plain"), events, gtid)
+    assert "Last_SQL_Errno: 1452" in report and children == []
+    report, children = replayed(tmp_path_factory.mktemp("changed"), b"".join(without_insert_checks([events])), gtid)
+    assert f"Reached: {gtid}\n" in report and children == ["1", "1000"]
+
+
+@given(size=st.integers(1, 20_000))
+def test_the_result_does_not_depend_on_the_chunks(log, size):
+    events, _ = log
+    chunks = (events[start : start + size] for start in range(0, len(events), size))
+    assert b"".join(without_insert_checks(chunks)) == b"".join(without_insert_checks([events])) != events
+
+
+def test_a_statement_over_the_limit_is_unchanged(log, monkeypatch):
+    events, _ = log
+    monkeypatch.setattr(insert_checks, "MAX_STATEMENT_BYTES", 0)
+    assert b"".join(without_insert_checks([events])) == events
