@@ -120,7 +120,7 @@ def _dump(gb: float) -> Iterator[str]:
 def _inserts(count: int) -> Iterator[str]:
     yield f"CREATE TABLE t {_TABLE};\n"
     for number in range(count):
-        yield f"INSERT INTO t VALUES ({number}, {number}, '{random.randbytes(20).hex()}');\n"
+        yield f"INSERT INTO t VALUES ({number}, {number}, '{random.randbytes(20).hex()}');\n"  # noqa: S608
 
 
 def _compare_imports(lab: DrillLab, options: argparse.Namespace, lines: Iterator[str]) -> tuple[float, float]:

@@ -5,7 +5,6 @@ import re
 
 import pytest
 
-from swarmbook.model.change import Action
 from swarmbook.model.plan import read_plan
 
 from . import sources
@@ -22,14 +21,6 @@ def cluster(lab):  # noqa: F811
 def load(cluster, contents, *options):
     (cluster.home / "dump.sql").write_bytes(contents if isinstance(contents, bytes) else contents.encode())
     return cluster.book("migrate", "--dump", "dump.sql", *options)
-
-
-def planned_import(cluster, contents, **parameters):
-    """Return the changes of the plan, by their action."""
-    (cluster.home / "dump.sql").write_text(contents)
-    cluster.book("plan", "--for", "migrate", "--out", "plan.json", migrate_dump="dump.sql", **parameters).expect(0)
-    steps = read_plan(cluster.home / "plan.json").steps
-    return {change.action: change for step in steps for change in step.changes}
 
 
 def compared_tables(cluster):
@@ -57,8 +48,9 @@ DELIMITER //
 
 
 def test_a_script_with_procedures_and_transactions_gives_the_result_of_the_stock_client(cluster):
-    reason = planned_import(cluster, INSTALLER)[Action.IMPORT_DUMP].because
-    assert re.findall(r"app\.\w+|GRANT", reason) == ["app.version", "app.words", "GRANT"]
+    (cluster.home / "dump.sql").write_text(INSTALLER)
+    plan = cluster.book("plan", "--for", "migrate", migrate_dump="dump.sql").expect(0).output
+    assert re.findall(r"app\.\w+|GRANT", plan) == ["app.version", "app.words", "GRANT"]
     for options in ([], ["--again", "--yes"]):
         load(cluster, INSTALLER, *options).expect(0)
         assert compared_tables(cluster) == 2
@@ -88,6 +80,62 @@ def test_a_direct_load_stops_at_a_warning_about_changed_data(cluster):
     load(cluster, "INSERT INTO t VALUES (4, '🙂');", "--yes").expect(0)
     assert compared_tables(cluster) == 0
     assert everywhere(cluster, "SELECT s FROM t WHERE id = 4") == "🙂"
+
+
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        ("INSERT INTO c SELECT id, id FROM p; CREATE TRIGGER g AFTER INSERT ON p FOR EACH ROW DO 1;", "1 1 1"),
+        ("UPDATE p SET n = 9; ALTER TABLE p MODIFY n INT; INSERT INTO c VALUES (1, NULL);", "1 NULL 9"),
+        ("INSERT INTO c VALUES (5, 1);", "5 1 1"),
+        ("INSERT IGNORE INTO c VALUES (5, 1);", "5 1 1"),
+    ],
+)
+def test_a_file_sees_the_rows_of_existing_tables(cluster, script, expected):
+    app(cluster, "CREATE TABLE p (id INT PRIMARY KEY, n INT) SELECT 1 id, 1 n")
+    app(cluster, "CREATE TABLE c (id INT PRIMARY KEY, p INT REFERENCES p (id))")
+    load(cluster, script, "--yes").expect(0)
+    assert everywhere(cluster, "SELECT c.*, n FROM c, p").split() == expected.split()
+
+
+def test_a_script_may_query_the_catalog_and_cause_long_warnings(cluster):
+    app(cluster, "CREATE TABLE p (id INT PRIMARY KEY) SELECT 1 id")
+    rows = ", ".join(f"({number % 300})" for number in range(600))
+    script = f"""SET autocommit = 0; CREATE TABLE t (id INT PRIMARY KEY) ENGINE=MyISAM;
+        DELIMITER //
+        IF NOT EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = 'app' AND COLUMN_NAME = 's') THEN
+          ALTER TABLE t ADD s CHAR(1);
+        END IF//
+        INSERT IGNORE INTO t (id) VALUES {rows}//"""
+    load(cluster, f"{script}\nINSERT IGNORE INTO t VALUES (900, '{'x' * 2000}')//").refused(2, "warning 1265")
+    load(cluster, script).expect(0)
+    assert everywhere(cluster, "SELECT COUNT(*), COUNT(s) FROM t").split() == ["300", "0"]
+
+
+def test_a_repeated_seed_file_gets_the_same_ids(cluster):
+    app(cluster, "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)")
+    for options in ([], ["--again", "--yes"]):
+        load(cluster, "INSERT INTO t VALUES (), ();", *options).expect(0)
+        assert everywhere(cluster, "SELECT id FROM t").split() == ["1", "2"]
+
+
+@pytest.mark.parametrize("start", ["", "DROP TABLE IF EXISTS t;"])
+def test_a_script_that_drops_its_database_replaces_its_tables(cluster, start):
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY) SELECT 7 id")
+    script = f"""{start} DROP SCHEMA IF EXISTS app; CREATE SCHEMA IF NOT EXISTS app; USE app;
+        CREATE TABLE IF NOT EXISTS t (id INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 2);"""
+    load(cluster, script, "--yes").expect(0)
+    assert everywhere(cluster, "SELECT * FROM t").split() == ["1", "2"]
+
+
+def test_a_dump_keeps_an_invalid_enum_value(cluster):
+    dump = """-- MariaDB dump 10.19
+        SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO';
+        CREATE TABLE a (id INT PRIMARY KEY, status ENUM('x') NOT NULL); INSERT INTO `a` VALUES (1,'');
+        CREATE TABLE b (id INT PRIMARY KEY, status INT);
+        -- Dump completed"""
+    load(cluster, dump).expect(0)
+    assert everywhere(cluster, "SELECT status + 0 FROM a") == "0"
 
 
 def test_a_call_on_existing_rows_is_left_to_alter(cluster):

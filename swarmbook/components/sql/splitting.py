@@ -171,14 +171,18 @@ def _find_terminator(buffer: bytes, start: int, delimiter: bytes, quoted: str) -
     end = _find(buffer, start, delimiter, quoted)
     if end < 0:
         return None
-    # Whatever the delimiter is, the server also ends a statement at a semicolon, except in a stored program.
-    if delimiter != b";":
-        stored = Statement(buffer[start:end]).stored_object
-        if not stored or stored["kind"].upper() == "VIEW":
-            semicolon = _find(buffer[start:end], 0, b";", quoted)
-            if semicolon >= 0:
-                return start + semicolon, start + semicolon + 1
+    # Whatever the delimiter is, the server also ends a statement at a semicolon, except in a program.
+    if delimiter != b";" and not _is_program(Statement(buffer[start:end])):
+        semicolon = _find(buffer[start:end], 0, b";", quoted)
+        if semicolon >= 0:
+            return start + semicolon, start + semicolon + 1
     return end, end + len(delimiter)
+
+
+def _is_program(statement: Statement) -> bool:
+    if stored := statement.stored_object:
+        return stored["kind"].upper() != "VIEW"
+    return bool(statement.match(r"(BEGIN NOT ATOMIC|IF|CASE|LOOP|WHILE|REPEAT|FOR|DECLARE)\b"))
 
 
 def _find(buffer: bytes, start: int, delimiter: bytes, quoted: str) -> int:

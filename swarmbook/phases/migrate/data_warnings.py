@@ -51,15 +51,14 @@ class DataWarnings:
     @classmethod
     def for_export(cls, tables: Iterable[Definition]) -> DataWarnings:
         """Build the rules for an export that defines these tables."""
-        enums: set[str] = set()
-        others: set[str] = set()
+        exact: set[str] = set()
+        distorted: set[str] = set()
         for table in tables:
             for line in table_lines(table.sql):
-                if column := re.match(rf"({NAME}) (enum\(.*?'\))?", line):
+                if column := re.match(rf"({NAME}) (enum\(.*?'\))", line):
                     # An export prints an emoji in a label as a question mark.
-                    is_exact_enum = column[2] and "?" not in column[2]
-                    (enums if is_exact_enum else others).add(names_in(column[1])[0])
-        return cls(enums - others)
+                    (distorted if "?" in column[2] else exact).add(names_in(column[1])[0])
+        return cls(exact - distorted)
 
     def first_change(self, warnings: Iterable[tuple[int, str]]) -> str:
         """Describe the first warning that means changed data, without its values; empty if there is none."""

@@ -59,6 +59,7 @@ _CHANGES_TABLE = (
 _UTF8_WITHOUT_COLLATION = (
     r"(?<!SET\s)\b(?:CHARSET|CHARACTER\s+SET)\b[\s=]*(?P<charset>utf8(?:mb[34])?)\b(?!\s*(?:COLLATE|BINARY))"
 )
+_NON_TRANSACTIONAL = re.compile(r"\bENGINE\W+(MyISAM|Aria|MEMORY|HEAP)\b", re.I)
 _EMOJI = re.compile("[\U00010000-\U0010ffff]")
 #: Text that a dump has at its beginning, and the matching text at its end.
 _HEADERS_AND_TRAILERS = (
@@ -139,6 +140,10 @@ class _Selection:
     _temporary_tables: set[SchemaObject] = field(default_factory=set)
     #: The databases that the file has filled and then dropped.
     _dropped_databases: set[str] = field(default_factory=set)
+    #: The databases whose DROP was skipped. The file expects none of its tables to exist there.
+    _reset_databases: set[str] = field(default_factory=set)
+    #: The file has a table whose engine keeps uncommitted rows.
+    needs_no_commit: bool = False
 
     def select(self, statement: Statement) -> Statement | None:
         """Return the statement to run, or None to skip it."""
@@ -212,6 +217,8 @@ class _Selection:
             self._dropped_databases.add(name)
         if name in self._dropped_databases:
             return statement
+        if statement.match("DROP|CREATE OR REPLACE"):
+            self._reset_databases.add(name)
         if verb == "DROP":
             self.contents.created_databases.discard(name)
             self.contents.skipped["DROP DATABASE"] += 1
@@ -240,7 +247,8 @@ class _Selection:
             self._note_definition(statement, tables)
         if not parts["replaces"]:
             return statement
-        if statement.match(r"CREATE \w+ IF\b") and not contents.origin.exported:
+        starts_anew = contents.origin.exported or all(table.database in self._reset_databases for table in tables)
+        if statement.match(r"CREATE \w+ IF\b") and not starts_anew:
             contents.created_if_missing.update(tables)
             return statement
         contents.created.update(tables)
@@ -253,6 +261,7 @@ class _Selection:
     def _note_definition(self, statement: Statement, tables: Iterable[SchemaObject]) -> None:
         if substitute(NOT_ENFORCED, "", statement.text) != statement.text:
             raise _Unsupported("has a CHECK constraint that is NOT ENFORCED, which MariaDB would enforce; drop it")
+        self.needs_no_commit |= bool(_NON_TRANSACTIONAL.search(statement.code))
         self.contents.defines_emoji |= bool(_EMOJI.search(statement.code))
         if self.contents.origin.exported:
             for option in top_level_matches(_UTF8_WITHOUT_COLLATION, statement.text, statement.quoted):
@@ -338,6 +347,8 @@ def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[Loa
             if selected := selection.select(statement):
                 contents.longest_statement = max(contents.longest_statement, len(selected.data))
                 yield LoadStatement(selection.database, selected, label)
+        if selection.needs_no_commit:
+            yield LoadStatement("", Statement.of("COMMIT"))
     except _Unsupported as error:
         raise invalid_dump_error(file, f"{label} {error}", EDIT_FILE) from None
     except UnclearSection as error:

@@ -15,7 +15,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.sql.definitions import differences
 from swarmbook.components.sql.replacements import record_replacement
-from swarmbook.components.sql.schema import KINDS, TABLE_KINDS, SchemaObject, database_collation, objects_of
+from swarmbook.components.sql.schema import KINDS, TABLE_KINDS, SchemaObject, database_collation, has_rows, objects_of
 from swarmbook.components.sql.statements import Statement, names_in, quote
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
@@ -135,7 +135,7 @@ def _import_file(target: Target, state: _ImportState, entry: Mapping[str, Any]) 
     if entry and "objects" not in entry:
         # Releases up to 0.4.0 created these tables, and did not record them.
         replaced += contents.created_if_missing
-    were_empty = [name for name, count in entry.get("row_counts", {}).items() if count == 0]
+    were_empty = {SchemaObject(*names_in(name)) for name, count in entry.get("row_counts", {}).items() if count == 0}
     collations = _traditional_collations(target, contents)
     return ImportFile(
         path=state.file,
@@ -143,7 +143,7 @@ def _import_file(target: Target, state: _ImportState, entry: Mapping[str, Any]) 
         contents=contents,
         settings=[LoadStatement("", Statement.of(_collation_statement(*pair))) for pair in collations.items()],
         dropped=replaced_by(target, replaced),
-        refilled={SchemaObject(*names_in(name)) for name in were_empty} - contents.emptied,
+        refilled=[table for table in were_empty - contents.emptied if has_rows(target.server, table)],
     )
 
 

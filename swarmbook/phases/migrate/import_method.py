@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.components.sql.schema import definitions_of
 from swarmbook.components.sql.target import Target, required_space
 from swarmbook.phases.migrate.direct_sql import direct_statements
 from swarmbook.phases.migrate.dump_file import invalid_dump_error
@@ -101,7 +102,8 @@ def fill_cluster(target: Target, file: ImportFile, method: ImportMethod, drop_re
     """
     if method.staged is None:
         drop_replaced()
-        warnings = data_warnings(file.contents, method.rehearsal.created)
+        written = definitions_of(target.server, method.rehearsal.written)
+        warnings = data_warnings(file.contents, {**method.rehearsal.created, **written})
         load(target, adapted(target, direct_statements(file.statements())), file.contents.size, warnings)
         return
     with contextlib.suppress(NeedsDirectLoad), stage(target, file) as staged:

@@ -18,6 +18,7 @@ from swarmbook.components.sql.schema import (
     definitions_of,
     has_rows,
     objects_of,
+    table_type,
     user_databases,
 )
 from swarmbook.components.sql.server import Server
@@ -30,7 +31,7 @@ from swarmbook.phases.migrate.load import LoadStatement, adapted
 from swarmbook.phases.migrate.objects import Definitions, copyable_definitions
 from swarmbook.phases.migrate.rehearsal import as_table
 from swarmbook.phases.migrate.source import SESSION
-from swarmbook.phases.migrate.stock_client import client_server, run_client
+from swarmbook.phases.migrate.stock_client import MISSING_PARENT, client_server, run_client
 from swarmbook.phases.migrate.suspended_triggers import missing_triggers, tables_by_trigger
 
 #: InnoDB gives a table a new ID whenever the table is created, truncated or rebuilt.
@@ -52,7 +53,7 @@ class ImportFile:
         database: The default database.
         settings: The statements that run before those of the file.
         dropped: The cluster's objects that are dropped first.
-        refilled: The tables that count as empty, because their rows come from an earlier import of this file.
+        refilled: The tables that are truncated first, because their rows come from an earlier import of this file.
     """
 
     path: Path
@@ -212,11 +213,11 @@ def _require_copyable(server: Server, contents: DumpContents, definitions: Defin
             raise NeedsDirectLoad(f"the server cannot print an emoji in the definition of {item}")
 
 
-def data_warnings(contents: DumpContents, created: Definitions) -> DataWarnings:
-    """Return the rules for the warnings of a file that creates these objects."""
+def data_warnings(contents: DumpContents, definitions: Definitions) -> DataWarnings:
+    """Return the rules for the warnings of a file that creates or fills these objects."""
     if not contents.origin.exported:
         return DataWarnings()
-    return DataWarnings.for_export(definition for item, definition in created.items() if item.kind == "TABLE")
+    return DataWarnings.for_export(definition for item, definition in definitions.items() if item.kind == "TABLE")
 
 
 @contextlib.contextmanager
@@ -232,6 +233,10 @@ def stage(target: Target, file: ImportFile) -> Iterator[Staged]:
         raise NeedsDirectLoad(f"the client cannot split a file that switches to {contents.double_byte_charset}")
     with client_server(target, _existing_definitions(target, file), contents.databases, file.dropped) as standalone:
         server = standalone.admin
+        server.rows("SET foreign_key_checks = 0")
+        for table in file.refilled:
+            if table_type(server, table):
+                server.rows(f"TRUNCATE {table.quoted}")
         before = _Schema.of(server)
         names = {file.database, *contents.databases}
         outcome = run_client(
@@ -242,18 +247,18 @@ def stage(target: Target, file: ImportFile) -> Iterator[Staged]:
             size=contents.size,
             is_export=contents.origin.exported,
         )
-        opened = {SchemaObject(*row[:2]) for row in server.rows("SHOW OPEN TABLES")}
         after = _Schema.of(server)
         changed = before.changed_in(after)
+        # InnoDB reads the parent of a foreign key without a lock that the log would show.
+        lacks_parent = any(code == MISSING_PARENT for code, _ in outcome.warnings)
         for item in before.definitions:
-            if (item in changed or as_table(item) in opened) and _holds_data(target, file, item):
+            if (item in changed or outcome.has_used(item) or lacks_parent) and _holds_data(target, file, item):
                 raise NeedsDirectLoad(f"the file uses {item}, which holds data")
         if outcome.failure:
             raise invalid_dump_error(file.path, outcome.failure, EDIT_FILE)
         result = _result(server, file, before, after)
         definitions = copyable_definitions(server, [*result.created, *result.filled])
-        created = {item: definitions[item] for item in result.created}
-        if change := data_warnings(contents, created).first_change(outcome.warnings):
+        if change := data_warnings(contents, definitions).first_change(outcome.warnings):
             raise invalid_dump_error(file.path, change, EDIT_FILE)
         server.rows(SESSION)
         _require_copyable(server, contents, definitions)

@@ -22,7 +22,7 @@ from swarmbook.components.sql.standalone import (
     create_objects,
     start_standalone,
 )
-from swarmbook.components.sql.statements import quote
+from swarmbook.components.sql.statements import names_in, quote
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.data_warnings import CODES
 from swarmbook.phases.migrate.load import LoadStatement, prepare_databases, use_statements, without_excerpt
@@ -38,28 +38,36 @@ _SERVER_OPTIONS = (
     "--max-allowed-packet=1G",
     "--net-write-timeout=86400",
     "--max-statement-time=0",
-    # The cache then lists every table that the file has opened.
-    "--table-definition-cache=1000000",
     # Unlike the client, this log also shows the warnings within stored programs.
     "--plugin-load-add=sql_errlog",
     "--sql-error-log-filename=/tmp/log",
-    "--sql-error-log-rotations=0",
     "--sql-error-log-rate=1",
+    # This log shows every table that a statement locks, also through views, triggers and routines.
+    "--plugin-load-add=server_audit",
+    "--server-audit-events=TABLE",
+    "--server-audit-file-path=/tmp/audit",
+    "--server-audit-file-rotations=0",
 )
-#: Keeps one example of each warning, because a dump can cause a warning for each row.
-_FILTER_WARNINGS = r"""mkfifo /tmp/log /tmp/warnings
+#: Keeps one example of each warning and table, because a dump can cause an entry for each row. The server cuts a long
+#: warning, including its line end.
+_FILTER_LOGS = r"""mkfifo /tmp/log /tmp/warnings /tmp/audit /tmp/tables
 export LC_ALL=C
-sed -E -n -e '/^end$/q' -e @{select} /tmp/log |
-awk '{ key = $0; sub(/ (at row [0-9]+ )?: .*/, "", key); sub(/: \047[^\047\\].*\047/, "", key) } !seen[key]++ { kept[n++] = $0 }
-END { for (i = 0; i < n; i++) print "warning", kept[i] }' 2> /dev/null | cat > /tmp/warnings &"""
-_RUN_CLIENT = """[ ! -e @{zones} ] || mariadb --no-defaults --socket=@{socket} mysql < @{zones} > /dev/null 2>&1
-mariadb --no-defaults --socket=@{socket} -e 'FLUSH TABLES; SET GLOBAL sql_error_log_warnings = ON'
-mariadb --no-defaults --socket=@{socket} @{options} 2> /tmp/errors | tail -n 1 | cut -c -100
+awk -v wanted=@{wanted} 'BEGIN { RS = "[]] @ localhost [[][]] " }
+$0 ~ wanted { gsub(/\n/, " "); sub(/ (at row [0-9]+ )?: .*/, ""); key = $0; sub(/: \047[^\047\\].*\047/, "", key); if (!seen[key]++) kept[n++] = $0 }
+END { for (i = 0; i < n; i++) print "logged", kept[i] }' /tmp/log 2> /dev/null | cat > /tmp/warnings &
+cut -d , -f 8- /tmp/audit | awk '{ seen[$0] } END { for (name in seen) print "table", name }' | cat > /tmp/tables &"""
+#: Rotating or stopping a log closes its pipe.
+_RUN_CLIENT = """client() { mariadb --no-defaults --socket=@{socket} "$@"; }
+[ ! -e @{zones} ] || client mysql < @{zones} > /dev/null 2>&1
+client -e 'SET GLOBAL sql_error_log_warnings = ON, GLOBAL server_audit_logging = ON' || exit
+client @{options} 2> /tmp/errors | tail -n 1 | cut -c -100
 echo
 grep -a -m 1 ^ERROR /tmp/errors | cut -c -1000
-echo end > /tmp/log
-cat /tmp/warnings
+client -e 'SET GLOBAL sql_error_log_rotate = ON, GLOBAL server_audit_logging = OFF' || exit
+cat /tmp/warnings /tmp/tables
 echo end"""
+#: The server rejects a row whose parent is missing.
+MISSING_PARENT = 1452
 _CLIENT_OPTIONS = (
     f"--user={_USER}",
     "--sandbox",
@@ -89,10 +97,16 @@ class ClientResult:
     Args:
         failure: Why the client did not finish the file; empty if it did.
         warnings: The code and message of each kind of warning that can mean changed data. They may contain row values.
+        locked: The tables that the file has read or changed, as the audit log names them.
     """
 
     failure: str
     warnings: Sequence[tuple[int, str]]
+    locked: Collection[str]
+
+    def has_used(self, table: SchemaObject) -> bool:
+        """Tell whether the file has read or changed a table or a sequence."""
+        return f"{table.database},{table.name}," in self.locked
 
 
 @contextlib.contextmanager
@@ -103,9 +117,9 @@ def client_server(
     dropped: Iterable[SchemaObject],
 ) -> Iterator[Standalone]:
     """Start a server with the cluster's databases and some of its objects, and then prepare it as for a load."""
-    select = rf"s/^[^]]*\] WARNING ({'|'.join(map(str, CODES))}): /\1 /p"
     timeout_s = target.book.params.backup_timeout
-    prelude = sh(_FILTER_WARNINGS, select=select)
+    wanted = f"^(WARNING ({'|'.join(map(str, CODES))})|(WARNING|ERROR) {MISSING_PARENT}): "
+    prelude = sh(_FILTER_LOGS, wanted=wanted)
     with start_standalone(
         target, in_memory=False, timeout_s=timeout_s, options=_SERVER_OPTIONS, prelude=prelude
     ) as standalone:
@@ -142,25 +156,29 @@ def _client_input(statements: Iterable[LoadStatement], is_selectable: Collection
             chunk += _DELIMITER.join([*use_statements(database), b""])
         chunk += statement.data
         chunk += _DELIMITER
+        # Dropping a database also deselects it.
+        if statement.match(r"CREATE (OR REPLACE )?(DATABASE|SCHEMA)\b") and database in names_in(statement.code):
+            database = ""
         if len(chunk) >= _CHUNK_BYTES:
             yield bytes(chunk)
             chunk.clear()
     yield bytes(chunk) + _DELIMITER.join([b"\n", *_LAST_STATEMENTS, b"\n"])
 
 
+def _failure(lines: Sequence[str]) -> str:
+    if error := next((text for text in lines[1:] if text.startswith("ERROR")), ""):
+        return without_excerpt(redact_row_values(error))
+    if lines[-1] != "end" or not re.fullmatch(r"uncommitted \d+", lines[0]):
+        return "the client stopped before the end of the file"
+    if lines[0] != "uncommitted 0":
+        return "it ends in a transaction, whose changes would be lost; add COMMIT"
+    return ""
+
+
 def _parse_result(output: str) -> ClientResult:
-    last_result, *lines = output.splitlines() or [""]
-    warnings = []
-    for text in lines:
-        if warning := re.match(r"warning (\d+) (.*?)(?: at row \d+)?(?: : .*)?$", text):
-            warnings.append((int(warning[1]), warning[2]))
-    if error := next((text for text in lines if text.startswith("ERROR")), ""):
-        return ClientResult(without_excerpt(redact_row_values(error)), warnings)
-    if lines[-1:] != ["end"] or not re.fullmatch(r"uncommitted \d+", last_result):
-        return ClientResult("the client stopped before the end of the file", warnings)
-    if last_result != "uncommitted 0":
-        return ClientResult("it ends in a transaction, whose changes would be lost; add COMMIT", warnings)
-    return ClientResult("", warnings)
+    lines = output.removesuffix("\n").split("\n")
+    warnings = [(int(code), message) for code, message in re.findall(r"^logged \w+ (\d+): (.*)", output, re.M)]
+    return ClientResult(_failure(lines), warnings, locked=set(re.findall(r"^table (.*)", output, re.M)))
 
 
 def run_client(
