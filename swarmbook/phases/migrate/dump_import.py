@@ -15,8 +15,8 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.sql.definitions import differences
 from swarmbook.components.sql.replacements import record_replacement
-from swarmbook.components.sql.schema import KINDS, TABLE_KINDS, SchemaObject, database_collation, has_rows, objects_of
-from swarmbook.components.sql.statements import Statement, names_in, quote
+from swarmbook.components.sql.schema import TABLE_KINDS, SchemaObject, has_rows
+from swarmbook.components.sql.statements import names_in
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
@@ -24,8 +24,9 @@ from swarmbook.params import Params
 from swarmbook.phases.migrate.comparison import cluster_definitions, member_differences, require_no_differences
 from swarmbook.phases.migrate.dump import DumpContents, scan_dump
 from swarmbook.phases.migrate.dump_file import invalid_dump_error
-from swarmbook.phases.migrate.import_method import ImportMethod, choose_method, fill_cluster
-from swarmbook.phases.migrate.load import LoadStatement, prepare_databases
+from swarmbook.phases.migrate.import_collations import collation_settings, set_collations, shared_collations
+from swarmbook.phases.migrate.import_method import ImportMethod, choose_method, describe_import, fill_cluster
+from swarmbook.phases.migrate.load import prepare_databases
 from swarmbook.phases.migrate.rehearsal import replaced_by
 from swarmbook.phases.migrate.staging import ImportFile
 from swarmbook.phases.migrate.suspended_triggers import restore_triggers
@@ -115,20 +116,6 @@ def _existing_tables(target: Target, contents: DumpContents, entry: Mapping[str,
     return len(replaced_by(target, [*contents.changed, *tables]))
 
 
-def _traditional_collations(target: Target, contents: DumpContents) -> dict[str, str]:
-    """Choose the collation in which an export's stored programs are created, if the export does not give it.
-
-    The variables of a stored program get their database's collation, which must match that of the tables.
-    """
-    collations = {}
-    for database, charsets in contents.implicit_charsets.items():
-        current = database_collation(target.server, database) or target.server.value("SELECT @@collation_server")
-        charset = current.removesuffix("_uca1400_ai_ci")
-        if charset in charsets and database not in contents.created_databases:
-            collations[database] = f"{charset}_general_ci"
-    return collations
-
-
 def _import_file(target: Target, state: _ImportState, entry: Mapping[str, Any]) -> ImportFile:
     contents = state.contents
     replaced = [*contents.created, *_objects_in(entry)]
@@ -136,12 +123,11 @@ def _import_file(target: Target, state: _ImportState, entry: Mapping[str, Any]) 
         # Releases up to 0.4.0 created these tables, and did not record them.
         replaced += contents.created_if_missing
     were_empty = {SchemaObject(*names_in(name)) for name, count in entry.get("row_counts", {}).items() if count == 0}
-    collations = _traditional_collations(target, contents)
     return ImportFile(
         path=state.file,
         database=state.database,
         contents=contents,
-        settings=[LoadStatement("", Statement.of(_collation_statement(*pair))) for pair in collations.items()],
+        settings=collation_settings(target, contents),
         dropped=replaced_by(target, replaced),
         refilled=[table for table in were_empty - contents.emptied if has_rows(target.server, table)],
     )
@@ -193,27 +179,12 @@ def _overwritten(state: _ImportState, method: ImportMethod) -> list[SchemaObject
     return sorted(overwritten.union(state.emptied))
 
 
-def _shared_collations(target: Target, file: ImportFile, method: ImportMethod) -> dict[str, str]:
-    """Return the collation of each database whose collation the import sets, but that also holds other objects."""
-    databases = {*file.contents.created_databases, *_traditional_collations(target, file.contents)}
-    others = set(objects_of(target.server, databases)) - set(method.rehearsal.overwritten)
-    return {name: database_collation(target.server, name) for name in {item.database for item in others}}
-
-
-def _collation_statement(database: str, collation: str) -> str:
-    return f"ALTER DATABASE {quote(database)} COLLATE {quote(collation)}"
-
-
-def _set_collations(target: Target, collations: Mapping[str, str]) -> None:
-    for database, collation in collations.items():
-        target.server.rows(_collation_statement(database, collation))
-
-
 def _import(target: Target, state: _ImportState, file: ImportFile, method: ImportMethod) -> int:
     """Load the file, compare the definitions, and return the number of tables."""
     rehearsal = method.rehearsal
     # Such a database has the dump's collation only during the load.
-    collations = target.journal().get(state.id, {}).get("collations", _shared_collations(target, file, method))
+    current = shared_collations(target, state.contents, rehearsal.overwritten)
+    collations = target.journal().get(state.id, {}).get("collations", current)
     objects = [astuple(item) for item in (method.staged.new if method.staged else rehearsal.created)]
     entry = {"file": state.file.name, "row_counts": state.row_counts, "objects": objects}
 
@@ -230,9 +201,9 @@ def _import(target: Target, state: _ImportState, file: ImportFile, method: Impor
         fill_cluster(target, file, method, drop_replaced)
     except BaseException:
         with contextlib.suppress(SwarmbookError):
-            _set_collations(target, collations)
+            set_collations(target, collations)
         raise
-    _set_collations(target, collations)
+    set_collations(target, collations)
     # An event's schedule may depend on when it was created, and an event may already have run and dropped itself.
     expected = {item: definition for item, definition in rehearsal.created.items() if item.kind != "EVENT"}
     different = differences(expected, cluster_definitions(target, expected)) + member_differences(target)
@@ -240,23 +211,6 @@ def _import(target: Target, state: _ImportState, file: ImportFile, method: Impor
     tables = _existing_tables(target, state.contents, entry)
     target.write_journal_entry(state.id, **entry, tables=tables)
     return tables
-
-
-def _describe(method: ImportMethod) -> str:
-    """Describe the result of an import for its plan."""
-    rehearsal = method.rehearsal
-    parts = []
-    for kind in KINDS:
-        if names := sorted(str(item) for item in rehearsal.created if item.kind == kind):
-            parts.append(f"{kind.lower()}: {', '.join(names)}")
-    if any(item.kind == "EVENT" for item in rehearsal.created):
-        parts.append("unless they are disabled, these events start to run")
-    if rehearsal.written:
-        parts.append(f"rows for: {', '.join(map(str, rehearsal.written))}")
-    if method.skipped:
-        parts.append("skipped: " + ", ".join(f"{kind} ({count})" for kind, count in sorted(method.skipped.items())))
-    parts.append("all rows are compared" if method.staged else f"rows are not compared, because {method.direct_reason}")
-    return "; ".join(parts)
 
 
 class ImportDump(Step[_ImportState | None, Params]):
@@ -301,7 +255,7 @@ class ImportDump(Step[_ImportState | None, Params]):
                 name=seen.file.name,
                 label=seen.contents.digest,
                 databases=seen.method.databases,
-                because=_describe(seen.method),
+                because=describe_import(seen.method),
             )
         )
         return changes

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.components.sql.schema import definitions_of
+from swarmbook.components.sql.schema import KINDS, definitions_of
 from swarmbook.components.sql.target import Target, required_space
 from swarmbook.phases.migrate.direct_sql import direct_statements
 from swarmbook.phases.migrate.dump_file import invalid_dump_error
@@ -92,6 +92,23 @@ def choose_method(target: Target, file: ImportFile) -> ImportMethod:
         return _staged_method(target, file)
     except NeedsDirectLoad as reason:
         return _direct_method(target, file, str(reason))
+
+
+def describe_import(method: ImportMethod) -> str:
+    """Describe the result of an import for its plan."""
+    rehearsal = method.rehearsal
+    parts = []
+    for kind in KINDS:
+        if names := sorted(str(item) for item in rehearsal.created if item.kind == kind):
+            parts.append(f"{kind.lower()}: {', '.join(names)}")
+    if any(item.kind == "EVENT" for item in rehearsal.created):
+        parts.append("unless they are disabled, these events start to run")
+    if rehearsal.written:
+        parts.append(f"rows for: {', '.join(map(str, rehearsal.written))}")
+    if method.skipped:
+        parts.append("skipped: " + ", ".join(f"{kind} ({count})" for kind, count in sorted(method.skipped.items())))
+    parts.append("all rows are compared" if method.staged else f"rows are not compared, because {method.direct_reason}")
+    return "; ".join(parts)
 
 
 def fill_cluster(target: Target, file: ImportFile, method: ImportMethod, drop_replaced: Callable[[], None]) -> None:
