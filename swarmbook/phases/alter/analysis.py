@@ -292,9 +292,9 @@ def _analyze(
     else:
         diverged.update(changed)
     if item.statement.has_word("RENAME|SELECT|PARTITION") and not item.statement.stored_object:
-        # The statement may have moved the rows to any table that it names.
+        # The statement may have moved the rows to any table that it changes.
         moved = min(size, max(sizes.values(), default=0))
-        for table in after:
+        for table in changed.intersection(after):
             sizes[table] = max(sizes.get(table, 0), moved)
     return analysis
 

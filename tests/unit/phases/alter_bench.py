@@ -77,7 +77,7 @@ def bench(servers, tmp_path, monkeypatch):
 
     @contextlib.contextmanager
     def scratch_server(target, definitions):
-        temporary.client("DROP DATABASE IF EXISTS app")
+        temporary.client("DROP DATABASE IF EXISTS app; DROP DATABASE IF EXISTS other")
         with temporary.session() as admin, temporary.session(scratch._LIMITED_USER) as limited:
             scratch.create_objects(target.server, admin, definitions)
             server = scratch.Scratch(target.server, admin, limited)

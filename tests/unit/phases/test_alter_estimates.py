@@ -46,6 +46,15 @@ def test_a_short_statement_on_a_large_table_is_accepted(bench, script):
     assert {change.seconds for change in bench.alter(script)} == {1}
 
 
+def test_a_table_of_the_same_name_in_another_database_does_not_count(bench):
+    bench.sql(f"{COLUMNS} {RANGES}; {ROWS}; CREATE DATABASE other; CREATE TABLE other.t (id INT PRIMARY KEY)")
+    try:
+        changes = bench.alter(f"{NEW_RANGE}; UPDATE t SET pad = 'y' WHERE id = 1")
+    finally:
+        bench.sql("DROP DATABASE other")
+    assert {change.seconds for change in changes} == {1}
+
+
 @pytest.mark.parametrize(
     ("partitions", "script"),
     [
