@@ -191,6 +191,28 @@ def test_replace_checks_the_foreign_key_of_a_versioned_table(lab):
     assert everywhere(lab, "SELECT owner FROM owned FOR SYSTEM_TIME ALL ORDER BY row_start").split() == ["1", "2"]
 
 
+@pytest.mark.parametrize(
+    "write",
+    [
+        "INSERT INTO numbered VALUES (2, 0)",
+        "BEGIN NOT ATOMIC INSERT INTO numbered VALUES (2, 0); END",
+        "UPDATE numbered SET id = IF(n, NEXTVAL(numbers), 2)",
+    ],
+)
+def test_a_write_that_opens_a_sequence_without_using_it_is_replicated(lab, write):
+    errors = app(
+        lab,
+        "CREATE SEQUENCE IF NOT EXISTS numbers NOCACHE",
+        "CREATE OR REPLACE TABLE numbered (id INT PRIMARY KEY, n INT DEFAULT NEXTVAL(numbers))",
+        "INSERT INTO numbered VALUES (1, 0)",
+        # This closes the sequence, as a restart does.
+        "RENAME TABLE numbers TO renamed, renamed TO numbers",
+        write,
+    )
+    assert errors == []
+    assert everywhere(lab, "SELECT MAX(id) FROM numbered") == "2"
+
+
 def write_during(lab, changes, write):
     """Repeat a write while schema changes run, and return its results. Some must be aborted, and none fail otherwise."""
     results = []

@@ -12,11 +12,13 @@
   - It makes CREATE TABLE ... SELECT log the table's whole definition, in the character set that the event declares.
   - It makes REPLACE check the foreign keys of a system-versioned table, as the other members do.
   - It keeps ROLLBACK TO SAVEPOINT after NEXTVAL from crashing the server.
+  - It makes Galera replicate a statement that is the first to open a sequence.
 */
 #include <dlfcn.h>
 #include <pthread.h>
 #include <mysql/plugin_audit.h>
 #include "ddl_analysis.h"
+#include "lost_transaction.h"
 #include "savepoints.h"
 #include "session.h"
 #include "versioned_replace.h"
@@ -95,6 +97,7 @@ static void allow_statement_rollback(MYSQL_THD thd)
 static void on_table_lock(MYSQL_THD thd, const struct mysql_event_table *event)
 {
   if (event->read_only || !strcmp(event->database.str, "mysql")) return;
+  restart_lost_transaction(thd, event->query_id);
   forget_earlier_fragments();
   if (needs_statement_rollback(thd) && !wsrep_thd_is_local_toi(thd) && thd_sql_command(thd) != SQLCOM_CREATE_TABLE) allow_statement_rollback(thd);
 }
