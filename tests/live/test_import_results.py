@@ -74,7 +74,7 @@ def test_a_warning_about_changed_data_fails_the_import(cluster, change):
 
 
 def test_a_direct_load_stops_at_a_warning_about_changed_data(cluster):
-    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY, s CHAR(9)) SELECT 1 id")
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY, s CHAR(9)) SELECT 1 id, '' s")
     rows = "INSERT INTO t VALUES (2, '🙂'); INSERT INTO t VALUES (3, 'a');"
     load(cluster, f"SET NAMES utf8, sql_mode = ''; {rows}", "--yes").refused(3, "warning 1366")
     load(cluster, "INSERT INTO t VALUES (4, '🙂');", "--yes").expect(0)

@@ -132,7 +132,7 @@ def _run_batch(
         label = first.label
         sql = replicable(first.statement)
     else:
-        label = f"{first.label} to {batch[-1].label}"
+        label = " to ".join(dict.fromkeys([first.label, batch[-1].label]))
         body = b"".join(entry.statement.data + b"\n;" + _SHOW_WARNINGS for entry in batch)
         sql = with_standalone_ids(b"BEGIN NOT ATOMIC %s END" % body)
     try:

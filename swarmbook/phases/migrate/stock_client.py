@@ -52,7 +52,7 @@ _SERVER_OPTIONS = (
 #: warning, including its line end.
 _FILTER_LOGS = r"""mkfifo /tmp/log /tmp/warnings /tmp/audit /tmp/tables
 export LC_ALL=C
-awk -v wanted=@{wanted} 'BEGIN { RS = "[]] @ localhost [[][]] " }
+awk -v wanted=@{wanted} 'BEGIN { RS = "[]] @ [^ ]* [[][^ ]*[]] " }
 $0 ~ wanted { gsub(/\n/, " "); sub(/ (at row [0-9]+ )?: .*/, ""); key = $0; sub(/: \047[^\047\\].*\047/, "", key); if (!seen[key]++) kept[n++] = $0 }
 END { for (i = 0; i < n; i++) print "logged", kept[i] }' /tmp/log 2> /dev/null | cat > /tmp/warnings &
 cut -d , -f 8- /tmp/audit | awk '{ seen[$0] } END { for (name in seen) print "table", name }' | cat > /tmp/tables &"""
