@@ -684,11 +684,11 @@ writer-not-synced:
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
 
 dump-invalid:
-  title: A dump is truncated or unreadable
+  title: A dump or a script cannot be imported
   codes: [dump-invalid]
-  means: swarmbook reads the whole dump before it loads any of it. The file is incomplete, or has a statement that an import does not run.
+  means: swarmbook tries the whole file before it loads any of it. The file is incomplete, or a statement fails, changes data with a warning, or is not allowed.
   fix: |
-    Create the dump again, and check the exit code of the dump program. `docs/migrate.md` lists the refused statements.
+    Correct the statement that the error names. If a dump is incomplete, create it again, and check the exit code of the dump program. `docs/migrate.md` lists the refused statements.
   test: tests/live/test_migrate.py::test_an_import_is_complete_only_after_its_last_statement
 
 copy-differs:

@@ -208,6 +208,8 @@ _REPORTS = {
         # A statement that fails after more rows than one event of the binary log holds.
         ["BEGIN", "<write>", "<late_failure>", "<write>", "COMMIT"],
         ["SET autocommit = 0", "LOCK TABLES t7 WRITE, seq_1_to_2000 READ", "<locked_failure>", "COMMIT", "UNLOCK TABLES", "SET autocommit = 1"],
+        # A write that is the first to open a sequence, and does not use it.
+        ["RENAME TABLE q1 TO swap, swap TO q1", "UPDATE t7 SET n = IF(id < 0, NEXTVAL(q1), n + 1) WHERE id < 9"],
         # A stored column that depends on the session, which appliers compute again.
         ["ALTER TABLE t7 ADD IF NOT EXISTS e DECIMAL(30, 12) AS (HOUR(ts) + n / 7) STORED", "UPDATE t7 SET n = n + 1 WHERE id < 9"],
         # A bulk insert into an empty table, as a dump makes it.
