@@ -13,10 +13,12 @@
   - It makes REPLACE check the foreign keys of a system-versioned table, as the other members do.
   - It keeps ROLLBACK TO SAVEPOINT after NEXTVAL from crashing the server.
   - It makes Galera replicate a statement that is the first to open a sequence.
+  - It makes an applier log the account that sent a statement.
 */
 #include <dlfcn.h>
 #include <pthread.h>
 #include <mysql/plugin_audit.h>
+#include "applier_invoker.h"
 #include "ddl_analysis.h"
 #include "lost_transaction.h"
 #include "savepoints.h"
@@ -26,7 +28,7 @@
 extern char wsrep_emulate_bin_log;
 extern const struct charset_info_st my_charset_utf8mb4_general_ci;
 bool thd_is_slave(const MYSQL_THD thd);
-char wsrep_thd_is_local_toi(const MYSQL_THD thd);
+char wsrep_thd_is_local_toi(const MYSQL_THD thd), wsrep_thd_is_toi(const MYSQL_THD thd);
 void wsrep_thd_self_abort(MYSQL_THD thd);
 void create_log_cache(MYSQL_THD thd) __asm__("_ZN3THD21binlog_setup_trx_dataEv");
 bool end_statement_without_changes(MYSQL_THD thd) __asm__("_Z19trans_rollback_stmtP3THD");
@@ -93,10 +95,21 @@ static void allow_statement_rollback(MYSQL_THD thd)
   join_log_to_statement(thd, false);
 }
 
+/* Every statement that needs its invoker writes to a system table before it is logged. safe_ddl.c undoes this change. */
+static void on_system_table_lock(MYSQL_THD thd)
+{
+  if (opt_bin_log && wsrep_thd_is_toi(thd) && !wsrep_thd_is_local_toi(thd)) adopt_invoker(thd);
+}
+
 /* A statement locks all its tables before it writes a row, also those of its triggers and functions. */
 static void on_table_lock(MYSQL_THD thd, const struct mysql_event_table *event)
 {
-  if (event->read_only || !strcmp(event->database.str, "mysql")) return;
+  if (event->read_only) return;
+  if (!strcmp(event->database.str, "mysql"))
+  {
+    on_system_table_lock(thd);
+    return;
+  }
   restart_lost_transaction(thd, event->query_id);
   forget_earlier_fragments();
   if (needs_statement_rollback(thd) && !wsrep_thd_is_local_toi(thd) && thd_sql_command(thd) != SQLCOM_CREATE_TABLE) allow_statement_rollback(thd);

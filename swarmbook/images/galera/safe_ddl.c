@@ -17,6 +17,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <unistd.h>
+#include "applier_invoker.h"
 #include "ddl_corrections.h"
 #include "ddl_grants.h"
 #include "ddl_refusals.h"
@@ -158,7 +159,11 @@ static int enter_commit_order(wsrep_provider *provider, const wsrep_handle *hand
 static int leave_commit_order(wsrep_provider *provider, const void *handle, const wsrep_position *position, const wsrep_buffer *conditions)
 {
   MYSQL_THD thd = _current_thd();
-  if (thd && wsrep_thd_is_applying(thd)) reset_row_settings(thd);
+  if (thd && wsrep_thd_is_applying(thd))
+  {
+    reset_row_settings(thd);
+    forget_invoker(thd);
+  }
   resume_table_cache();
   return galera.commit_order_leave(provider, handle, position, vote_of(conditions));
 }

@@ -1,4 +1,4 @@
-"""A real replication thread applies a real binary log whose inserts are not checked."""
+"""A real replication thread applies the adapted events of a real binary log."""
 
 import subprocess
 
@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.components.backup import insert_checks
+from swarmbook.components.backup import replay_events
 from swarmbook.components.backup.applier import RELAY_INDEX, RELAY_LOG, applier_options, apply_command
 from swarmbook.components.backup.binlog import MAGIC
-from swarmbook.components.backup.insert_checks import without_insert_checks
+from swarmbook.components.backup.replay_events import adapt_for_replay
 from tests.unit.mariadb import standalone_server
 
 pytestmark = pytest.mark.slow
@@ -19,14 +19,15 @@ CREATE TABLE parent (id INT PRIMARY KEY);
 CREATE TABLE child (id INT PRIMARY KEY, parent INT REFERENCES parent (id) ON DELETE CASCADE);
 CREATE TABLE cleanup (id INT PRIMARY KEY);
 CREATE TRIGGER cleaned AFTER INSERT ON cleanup FOR EACH ROW DELETE FROM parent WHERE id = NEW.id;
+CREATE USER owner@localhost; GRANT ALL ON *.* TO owner@localhost;
 SET sql_log_bin = 0; INSERT INTO parent VALUES (1); SET sql_log_bin = 1;
 INSERT INTO parent VALUES (2), (3);
 BEGIN;
 INSERT INTO child SELECT seq, 1 + seq % 3 FROM seq_1_to_3000;
 DELETE FROM parent WHERE id = 2;
 INSERT INTO cleanup VALUES (3);
-COMMIT;
-SELECT @@gtid_binlog_pos; FLUSH BINARY LOGS"""
+COMMIT"""
+ROLES = "SELECT Role, User FROM mysql.roles_mapping ORDER BY 1"
 
 
 @pytest.fixture(scope="module", params=["--binlog-checksum=NONE", "--log-bin-compress", "--binlog-checksum=CRC32"])
@@ -34,25 +35,32 @@ def log(request, tmp_path_factory):
     """Return the events of a log, and its last GTID."""
     folder = tmp_path_factory.mktemp("logs")
     with standalone_server(f"--log-bin={folder}/log", "--binlog-format=ROW", "--server-id=7", request.param) as source:
-        gtid = source.client(SCRIPT)
+        source.client(SCRIPT)
+        with source.session("owner") as owner:
+            owner.rows("CREATE ROLE named")
+        # Like an applier of release 0.4.0, a session without an account logs no invoker.
+        source.client("CREATE USER ''@localhost; GRANT ALL ON *.* TO ''@localhost")
+        with source.session("anyone") as anonymous:
+            anonymous.rows("CREATE ROLE unnamed")
+        gtid = source.client("SELECT @@gtid_binlog_pos; FLUSH BINARY LOGS")
     return (folder / "log.000001").read_bytes().removeprefix(MAGIC), gtid
 
 
-def replayed(folder, events, gtid):
-    """Return the applier's report, and the number of children by parent."""
+def replayed(folder, events, gtid, query="SELECT parent, COUNT(*) FROM app.child GROUP BY parent"):
+    """Return the applier's report, and the result of a query."""
     (folder / RELAY_LOG).write_bytes(MAGIC + events)
     (folder / RELAY_INDEX).write_text(f"{folder / RELAY_LOG}\n")
     with standalone_server(*applier_options(str(folder))) as replica:
         client = ["mariadb", "--no-defaults", f"--socket={replica.socket}", "-uroot"]
         report = subprocess.check_output(["sh", "-c", str(apply_command(client, gtid))], text=True)
-        return report, replica.client("SELECT parent, COUNT(*) FROM app.child GROUP BY parent").split()
+        return report, replica.client(query).split()
 
 
 def test_inserts_are_not_checked_and_deletes_still_cascade(log, tmp_path_factory):
     events, gtid = log
     report, children = replayed(tmp_path_factory.mktemp("plain"), events, gtid)
     assert "Last_SQL_Errno: 1452" in report and children == []
-    report, children = replayed(tmp_path_factory.mktemp("changed"), b"".join(without_insert_checks([events])), gtid)
+    report, children = replayed(tmp_path_factory.mktemp("changed"), b"".join(adapt_for_replay([events])), gtid)
     assert f"Reached: {gtid}\n" in report and children == ["1", "1000"]
 
 
@@ -60,10 +68,17 @@ def test_inserts_are_not_checked_and_deletes_still_cascade(log, tmp_path_factory
 def test_the_result_does_not_depend_on_the_chunks(log, size):
     events, _ = log
     chunks = (events[start : start + size] for start in range(0, len(events), size))
-    assert b"".join(without_insert_checks(chunks)) == b"".join(without_insert_checks([events])) != events
+    assert b"".join(adapt_for_replay(chunks)) == b"".join(adapt_for_replay([events])) != events
 
 
-def test_a_statement_over_the_limit_is_unchanged(log, monkeypatch):
-    events, _ = log
-    monkeypatch.setattr(insert_checks, "MAX_STATEMENT_BYTES", 0)
-    assert b"".join(without_insert_checks([events])) == events
+def test_a_statement_runs_as_its_invoker_or_else_as_root(log, tmp_path):
+    events, gtid = log
+    _, admins = replayed(tmp_path, b"".join(adapt_for_replay([events])), gtid, ROLES)
+    assert admins == ["named", "owner", "unnamed", "root"]
+
+
+def test_an_insert_over_the_limit_keeps_its_checks(log, tmp_path, monkeypatch):
+    events, gtid = log
+    monkeypatch.setattr(replay_events, "MAX_STATEMENT_BYTES", 0)
+    report, _ = replayed(tmp_path, b"".join(adapt_for_replay([events])), gtid)
+    assert "Last_SQL_Errno: 1452" in report

@@ -1,8 +1,10 @@
-"""Turn off the foreign key checks of a relay log's inserts. No I/O.
+"""Adapt the events of a relay log, so that a replica can apply whatever the cluster has committed. No I/O.
 
-The cluster has already accepted these rows. If a foreign key has lost the index in its parent table, whether InnoDB
-enforces the key depends on the order in which a server has opened the tables, so a replay could reject them. Updates and
-deletes keep their checks, because the log does not hold the rows that they change through cascades.
+Inserts lose their foreign key checks. If a foreign key has lost the index in its parent table, whether InnoDB enforces
+the key depends on the order in which a server has opened the tables. Updates and deletes keep their checks, because the
+log does not hold the rows that they change through cascades.
+
+Statements that name no invoker run as root. Before release 0.5.0, only the writer's log named that account.
 """
 
 from __future__ import annotations
@@ -13,7 +15,13 @@ from collections.abc import Iterable, Iterator
 
 #: An event's type and length.
 _HEADER = struct.Struct("<4xB4xI6x")
+_LENGTH_OFFSET = 9
 _FORMAT_KIND = 15
+_QUERY_KINDS = (2, 165)
+#: The position of the size of a query's status variables. The variables follow.
+_STATUS_SIZE_OFFSET = 30
+#: A status variable. An event's own invoker comes later, and overrides it.
+_ROOT_INVOKER = b"\x0b\x04root\x09localhost"
 #: Each kind of row event has a plain and a compressed form.
 _INSERT_KINDS = (23, 166)
 _ROW_KINDS = frozenset((*_INSERT_KINDS, 24, 25, 167, 168))
@@ -27,17 +35,31 @@ _CHECKSUM_SIZE = 4
 MAX_STATEMENT_BYTES = 1 << 24
 
 
+def _update_checksum(events: bytearray, start: int) -> None:
+    _, length = _HEADER.unpack_from(events, start)
+    end = start + length - _CHECKSUM_SIZE
+    struct.pack_into("<I", events, end, zlib.crc32(events[start:end]))
+
+
 def _turn_checks_off(events: bytearray, start: int, *, has_checksum: bool) -> None:
     flags = events[start + _FLAGS_OFFSET]
     events[start + _FLAGS_OFFSET] = flags & ~_NO_UNIQUE_CHECKS | _NO_FOREIGN_KEY_CHECKS
     if has_checksum:
-        _, length = _HEADER.unpack_from(events, start)
-        end = start + length - _CHECKSUM_SIZE
-        events[end : end + _CHECKSUM_SIZE] = zlib.crc32(events[start:end]).to_bytes(_CHECKSUM_SIZE, "little")
+        _update_checksum(events, start)
 
 
-def without_insert_checks(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Change each statement that only inserts rows. The chunks hold valid events, and may end anywhere."""
+def _add_default_invoker(events: bytearray, start: int, *, has_checksum: bool) -> None:
+    for layout, offset in (("<I", _LENGTH_OFFSET), ("<H", _STATUS_SIZE_OFFSET)):
+        (size,) = struct.unpack_from(layout, events, start + offset)
+        struct.pack_into(layout, events, start + offset, size + len(_ROOT_INVOKER))
+    variables = start + _STATUS_SIZE_OFFSET + 2
+    events[variables:variables] = _ROOT_INVOKER
+    if has_checksum:
+        _update_checksum(events, start)
+
+
+def adapt_for_replay(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield the adapted events. The chunks hold valid events, and may end anywhere."""
     events = bytearray()
     position = 0
     has_checksum = False
@@ -53,6 +75,9 @@ def without_insert_checks(chunks: Iterable[bytes]) -> Iterator[bytes]:
                 break
             if kind == _FORMAT_KIND:
                 has_checksum = events[end - _CHECKSUM_SIZE - 1] == 1
+            elif kind in _QUERY_KINDS:
+                _add_default_invoker(events, position, has_checksum=has_checksum)
+                end += len(_ROOT_INVOKER)
             elif kind in _ROW_KINDS:
                 if not is_within_statement:
                     first_insert = position
