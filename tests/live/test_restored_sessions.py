@@ -23,6 +23,7 @@ pytestmark = pytest.mark.timeout(3600)
 STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "2000"))
 SEED = int(os.environ.get("SWARMBOOK_GENERATED_SEED", "1"))
 _ADMINISTRATOR_STATEMENTS = 60
+_COMMENT_FIELD = 9
 #: A restore computes these with the default time zone: see docs/limits.md.
 _STORED_COLUMN = re.compile(r"\s*`(\w+)` .* GENERATED ALWAYS AS .* STORED")
 
@@ -41,9 +42,21 @@ def without_stored_columns(contents):
     return Contents(contents.definition, [contents.columns[at] for at in kept], rows)
 
 
+def without_non_ascii_comment(routine):
+    """The server logs a routine's comment in UTF-8, whatever the session's character set is: see docs/limits.md."""
+    definition = list(routine.definition)
+    if "\\x" in definition[_COMMENT_FIELD]:
+        del definition[_COMMENT_FIELD]
+    return Contents(definition)
+
+
+def comparable(name, contents):
+    return without_non_ascii_comment(contents) if name.startswith("routine ") else without_stored_columns(contents)
+
+
 def read_point(server):
     objects = {
-        f"{database}: {name}": without_stored_columns(contents)
+        f"{database}: {name}": comparable(name, contents)
         for (database,) in server.rows("SHOW DATABASES LIKE 'generated%'")
         for name, contents in read_objects(server, database).items()
     }
