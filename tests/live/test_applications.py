@@ -48,6 +48,7 @@ def folder(tmp_path_factory):
 @pytest.fixture(scope="module")
 def run(lab, folder):
     """Run a program with the endpoint's settings in its environment, and return its output."""
+    lab.ensure_built()
     endpoint = lab.book("endpoint", "--json").expect(0).json["writer"]
     nodes = json.loads((lab.folder / "cluster.json").read_text())["nodes"]
     settings = {
