@@ -55,7 +55,7 @@ def _require_room_for_a_copy(target: Target, size: int) -> None:
 
 def _staged_method(target: Target, file: ImportFile) -> ImportMethod:
     _require_room_for_a_copy(target, file.contents.size)
-    with stage(target, file) as staged:
+    with stage(target, file, is_preview=True) as staged:
         target.require_capacity(max(staged_size(staged), file.contents.size))
         try:
             rehearsal = rehearse_staged(target, file, staged)

@@ -40,6 +40,9 @@ FROM information_schema.TABLES JOIN information_schema.INNODB_SYS_TABLES ON BINA
   = CONCAT(BINARY CONVERT(TABLE_SCHEMA USING filename), '/', BINARY CONVERT(TABLE_NAME USING filename))
 GROUP BY BINARY TABLE_SCHEMA, BINARY TABLE_NAME"""
 
+#: A smaller file always runs in full, so that its plan already reports a failing row.
+_PREVIEWED_BYTES = 1 << 23
+
 
 class NeedsDirectLoad(Exception):
     """The result of a file cannot be copied from a temporary server. The argument gives the reason."""
@@ -220,9 +223,26 @@ def data_warnings(contents: DumpContents, definitions: Definitions) -> DataWarni
     return DataWarnings.for_export(definition for item, definition in definitions.items() if item.kind == "TABLE")
 
 
+def _preview_statements(file: ImportFile, before: _Schema) -> Iterable[LoadStatement]:
+    """Leave out the rows of a large file, if they cannot change its resulting objects or the method of its import."""
+    outline = file.contents.outline
+    definitions = [entry for entry in outline.statements if not entry.statement.changes_rows]
+    may_depend_on_rows = outline.unsupported or before.definitions or any(map(_may_store_a_local_time, definitions))
+    if file.contents.size < _PREVIEWED_BYTES or may_depend_on_rows:
+        return file.statements()
+    return [*file.settings, *definitions]
+
+
+def _may_store_a_local_time(entry: LoadStatement) -> bool:
+    return entry.statement.has_word("STORED|PERSISTENT")
+
+
 @contextlib.contextmanager
-def stage(target: Target, file: ImportFile) -> Iterator[Staged]:
+def stage(target: Target, file: ImportFile, *, is_preview: bool = False) -> Iterator[Staged]:
     """Run a file with the stock client on a temporary server. The cluster is only read.
+
+    Args:
+        is_preview: Only the resulting objects are needed, and not their rows.
 
     Raises:
         NeedsDirectLoad: The file uses data that only the cluster holds, or its result cannot be copied exactly.
@@ -242,7 +262,7 @@ def stage(target: Target, file: ImportFile) -> Iterator[Staged]:
         outcome = run_client(
             target,
             standalone,
-            adapted(target, file.statements()),
+            adapted(target, _preview_statements(file, before) if is_preview else file.statements()),
             databases={name for name in names if target.stored_name(name) in before.collations},
             size=contents.size,
             is_export=contents.origin.exported,
