@@ -31,6 +31,7 @@ _SETTINGS_PREFIX = re.compile(r"^SET STATEMENT .*? FOR ", re.S)
 _ENCODED_STATEMENT = re.compile(r"^(?:EXECUTE IMMEDIATE|PREPARE) [^']*?\bx'((?:[0-9a-f]{2}){1,8000})")
 #: A statement is recorded from its beginning, so a large one need not be decoded.
 _MAX_DECODED_BYTES = 16_000
+_READ_BYTES = 1 << 15
 _MAX_SHOWN_ROWS = 10
 _CLIENT_ERRORS = range(2000, 3000)
 
@@ -172,6 +173,10 @@ class Connection(pymysql.connections.Connection):
             if keeps_text and content is Content.OWN:
                 request.excerpts = [Excerpt(excerpt.text, self._last_rows()) for excerpt in request.excerpts]
 
+    def buffer_reads(self, stream: Any) -> None:
+        """Read in larger pieces. By default, an SSH channel moves all its pending data for each row that is read."""
+        self._rfile = stream.makefile("rb", _READ_BYTES)
+
     def _last_rows(self) -> str:
         rows = getattr(self._result, "rows", None) or ()  # type: ignore[attr-defined]
         return "\n".join("  ".join(map(str, row)) for row in rows[: _MAX_SHOWN_ROWS + 1])
@@ -194,4 +199,5 @@ def connect_through_stream(stream: Any, recording: Recording, timeout_s: float, 
     defaults = {"user": "root", "autocommit": True, "read_timeout": timeout_s, "write_timeout": timeout_s}
     connection = Connection(recording, ssl_disabled=True, defer_connect=True, **defaults | options)
     connection.connect(stream)
+    connection.buffer_reads(stream)
     return connection
