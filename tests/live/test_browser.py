@@ -38,7 +38,7 @@ SIGNS_OF_LIFE = ROOT / "test-results" / "signs-of-life.jsonl"
 
 
 #: The tags that every HTML sanitizer allows.
-SAFE_TAGS = {"p", "table", "thead", "tbody", "tr", "th", "td", "details", "summary", "pre", "img", "b", "span"}
+SAFE_TAGS = {"p", "table", "thead", "tbody", "tr", "th", "td", "details", "summary", "pre", "img", "b", "i", "span"}
 
 
 @pytest.fixture(scope="module")
