@@ -284,6 +284,28 @@ def test_a_trigger_is_dropped_everywhere_or_nowhere_while_its_table_is_renamed(l
     assert everywhere(lab, "SHOW TRIGGERS LIKE 'moved'") == ""
 
 
+def test_a_table_with_an_invalid_foreign_key_is_not_renamed_or_copied(lab):
+    """The outcome of these statements depends on when a member last started."""
+    unchecked = "SET foreign_key_checks = 0"
+    parent = "CREATE OR REPLACE TABLE `elder-é` (id {} PRIMARY KEY)".format
+    child = "CREATE OR REPLACE TABLE heir (id INT PRIMARY KEY, ref {}, CONSTRAINT `é/1` FOREIGN KEY (ref) REFERENCES `elder-é` (id))"
+    changes = [
+        "RENAME TABLE `elder-é` TO swap, swap TO `elder-é`",
+        "RENAME TABLE heir TO swap, swap TO heir",
+        "ALTER TABLE heir FORCE, ALGORITHM=COPY",
+    ]
+    assert not app(lab, parent("INT"), child.format("INT"), *changes, unchecked, *changes)
+    assert not app(lab, unchecked, parent("BIGINT"))
+    assert app(lab, *changes, unchecked, *changes) == [REFUSED] * 6
+    assert app(lab, "TRUNCATE `elder-é`", "DROP TABLE `elder-é`") == [REFUSED] * 2
+    # A dump replaces one table after another.
+    assert not app(lab, unchecked, "ALTER TABLE `elder-é` DISABLE KEYS", child.format("BIGINT"), *changes)
+    assert not app(lab, unchecked, "CREATE OR REPLACE TABLE `elder-é` (id BIGINT)")
+    assert app(lab, *changes) == [REFUSED] * 3
+    assert not app(lab, "ALTER TABLE heir DROP FOREIGN KEY `é/1`", *changes)
+    assert "FOREIGN" not in everywhere(lab, "SHOW CREATE TABLE heir")
+
+
 def test_a_statement_after_a_condition_is_the_same_on_every_member(lab):
     create = "CREATE TABLE fixed (id INT PRIMARY KEY) ROW_FORMAT=FIXED"
     assert app(lab, f"BEGIN NOT ATOMIC IF 1 THEN {create}; END IF; END") == [1005]

@@ -1,6 +1,7 @@
 /* The schema changes that would leave the members different. A reason continues the message in REFUSAL. */
 #pragma once
 #include "ddl_change.h"
+#include "foreign_keys.h"
 
 unsigned int build_table_filename(char *path, size_t size, const char *database, const char *name, const char *suffix, unsigned int flags)
   __asm__("_Z20build_table_filenamePcmPKcS1_S1_j");
@@ -65,6 +66,8 @@ static const char *find_refusal(const change *c)
                         (has_token(q, s->object, "EXCHANGE") || has_token(q, s->object, "CONVERT"));
   /* The server rewrites such a statement in UTF-8 when it removes the temporary tables. */
   int drops_misread_name = is_statement(s, "DROP", "TABLE") && !sends_utf8(c->thd) && !is_ascii(c->event.text);
+  if (meets_invalid_key(c))
+    return "a foreign key of this table does not fit its parent. Use ALTER TABLE ... DROP FOREIGN KEY first";
   if (is_empty(s->object)) return NULL;
   if (thd_tx_is_read_only(c->thd)) return "they ignore that this session is read-only. Use SET SESSION TRANSACTION READ WRITE first";
   if (is(s->verb, "RENAME") && has_temporary_table(c, 2)) return "they lack this temporary table. Use ALTER TABLE ... RENAME TO";

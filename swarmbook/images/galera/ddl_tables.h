@@ -35,7 +35,7 @@ typedef struct { char text[2 * MAX_NAME_BYTES + 16]; } sql_name;
 
 typedef struct
 {
-  char sql[2048];
+  char sql[4096];
   long rows;
   unsigned int error;
 } question;
