@@ -6,6 +6,7 @@ import re
 import pytest
 
 from swarmbook.model.plan import read_plan
+from swarmbook.phases.migrate import staging
 
 from . import sources
 from .test_migrate import address, app, checks, empty, everywhere, killed_after, lab, root  # noqa: F401
@@ -57,6 +58,22 @@ def test_a_script_with_procedures_and_transactions_gives_the_result_of_the_stock
         assert everywhere(cluster, "SELECT id, word, n FROM words, version").split() == ["1", "a", "2", "2", "b", "2"]
         assert len(set(everywhere(cluster, "SELECT token FROM words").split())) == 2
     assert root(cluster, "SELECT 1 FROM mysql.user WHERE User = 'stranger'") == ""
+    assert "--sandbox" in (cluster.runs[-1] / "ledger.jsonl").read_text()
+
+
+@pytest.mark.parametrize("last_word", ["b", "🙂"])
+def test_a_file_that_is_planned_without_its_rows_is_still_checked_and_compared(cluster, last_word):
+    rows = "".join(f"INSERT INTO t VALUES ({number}, REPEAT('a', 9), '{'x' * 60000}');\n" for number in range(200))
+    assert len(rows) > staging._PREVIEWED_BYTES
+    table = "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, word TEXT, filler TEXT) AUTO_INCREMENT=1 CHARSET latin1"
+    script = f"SET sql_mode = NO_AUTO_VALUE_ON_ZERO; {table};\n{rows}INSERT INTO t (word) VALUES ('{last_word}');\n"
+    if last_word == "b":
+        load(cluster, script).expect(0)
+        assert compared_tables(cluster) == 1
+        assert everywhere(cluster, "SELECT COUNT(*), MAX(id), MAX(word) FROM t").split() == ["201", "200", "b"]
+    else:
+        assert load(cluster, script).code
+        assert app(cluster, "SHOW TABLES") == []
 
 
 @pytest.mark.parametrize(
