@@ -1,6 +1,6 @@
-"""Measure how `swarmbook history` scales from 200 to 2,000 runs.
+"""Measure how `swarmbook history` scales from 200 to 2,000 runs, or compare it with a released commit.
 
-Usage: python -m benchmarks.history [--runs 200] [--repeat 3]
+Usage: python -m benchmarks.history [COMMIT] [--runs 200] [--repeat 3]
 
 One notebook is really run. The other records repeat its files and events, each with its own links and signature.
 """
@@ -27,12 +27,13 @@ from swarmbook.record.manifest import seal
 from swarmbook.record.runs import list_run_folders
 from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
+from tools.lab import ROOT, checkout
 
 _TARGET = 12
 
 
-def _swarmbook(project: Path, *arguments: str) -> bytes:
-    environment = {**os.environ, "SWARMBOOK_HOME": str(project)}
+def _swarmbook(project: Path, *arguments: str, source: Path = ROOT) -> bytes:
+    environment = {**os.environ, "SWARMBOOK_HOME": str(project), "PYTHONPATH": str(source)}
     return subprocess.check_output([sys.executable, "-m", "swarmbook", *arguments], cwd=project, env=environment)
 
 
@@ -62,22 +63,35 @@ def _cpu_seconds() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def _measure(project: Path, runs: int) -> dict[str, float]:
+def _measure(project: Path, runs: int, source: Path = ROOT) -> dict[str, float]:
     started = time.monotonic()
     cpu_before = _cpu_seconds()
-    listing = _swarmbook(project, "history", "--json")  # fails unless every run is verified
+    listing = _swarmbook(project, "history", "--json", source=source)  # fails unless every run is verified
     times = {"elapsed": time.monotonic() - started, "CPU": _cpu_seconds() - cpu_before}
     if len(json.loads(listing)) != runs:
         raise SystemExit(f"the history does not list {runs} runs")
     return times
 
 
+def _compare(commit: str, runs: int, repeat: int) -> None:
+    with tempfile.TemporaryDirectory() as folder, checkout(commit) as released:
+        project = Path(folder, "project")
+        _create_project(project, runs)
+        rounds = [[_measure(project, runs, source)["elapsed"] for source in (ROOT, released)] for _ in range(repeat)]
+    now, before = map(statistics.median, zip(*rounds))
+    print(f"{runs} runs: {now:.1f} s, and {before:.1f} s at {commit}; ratio {now / before:.2f}")
+
+
 def main() -> None:
     """Print the median times for both sizes, and their ratio."""
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("commit", nargs="?", help="compare the larger size with this commit")
     parser.add_argument("--runs", type=int, default=200, help="the smaller size; the larger is ten times as much")
     parser.add_argument("--repeat", type=int, default=3)
     options = parser.parse_args()
+    if options.commit:
+        _compare(options.commit, options.runs * 10, max(1, options.repeat))
+        return
     sizes = (options.runs, options.runs * 10)
     samples: dict[int, list[dict[str, float]]] = {size: [] for size in sizes}
     with tempfile.TemporaryDirectory() as folder:

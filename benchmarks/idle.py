@@ -13,9 +13,7 @@ import contextlib
 import json
 import signal
 import statistics
-import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -23,7 +21,7 @@ from pathlib import Path
 import yaml
 
 from benchmarks.sampler import Sampler
-from tools.lab import ROOT, Lab, columns, interrupt, new_lab
+from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
 
 _ENDPOINT = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308}
 #: Seconds for the members to reach their final timeouts, and seconds of measurement.
@@ -79,10 +77,7 @@ def main(arguments: Sequence[str]) -> None:
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     with contextlib.ExitStack() as stack:
-        earlier = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        archive = subprocess.run(["git", "archive", options.commit], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-        subprocess.run(["tar", "-x"], cwd=earlier, input=archive.stdout, check=True)
-        subprocess.run([sys.executable, "-m", "compileall", "-qq", "swarmbook"], cwd=earlier, check=True)
+        earlier = stack.enter_context(checkout(options.commit))
         with contextlib.ExitStack() as first:
             old = _build(first, earlier)
             times = [] if options.alternate else _drills([old], options.faults, options.repeat)

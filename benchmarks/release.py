@@ -13,10 +13,7 @@ import contextlib
 import secrets
 import signal
 import statistics
-import subprocess
-import tempfile
 from collections.abc import Callable, Sequence
-from pathlib import Path
 
 import yaml
 
@@ -24,7 +21,7 @@ from benchmarks.backup import insert_rows
 from benchmarks.operate import parse_transaction_rate
 from benchmarks.outage import open_lab
 from benchmarks.sizing import sysbench, write_client_files
-from tools.lab import ROOT, Lab, columns, interrupt, new_lab
+from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
 
 _ROWS = 10_000
 _BACKUP_GB = 0.3
@@ -101,9 +98,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, interrupt)
     rows = [["", "this checkout", options.commit, "ratio"]]
     with contextlib.ExitStack() as stack:
-        source = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        archive = subprocess.check_output(["git", "archive", options.commit], cwd=ROOT)
-        subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+        source = stack.enter_context(checkout(options.commit))
         labs = [stack.enter_context(new_lab(3, folder)) for folder in (ROOT, source)]
         for lab in labs:
             _build(lab)

@@ -35,6 +35,16 @@ def managers_for(nodes: int) -> int:
     return 5 if nodes >= 15 else 3 if nodes >= 3 else 1
 
 
+@contextlib.contextmanager
+def checkout(commit: str) -> Iterator[Path]:
+    """Extract a commit to a temporary directory, with its bytecode cache."""
+    with tempfile.TemporaryDirectory() as folder:
+        archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
+        subprocess.run(["tar", "-x"], cwd=folder, input=archive, check=True)
+        subprocess.run([sys.executable, "-m", "compileall", "-qq", "swarmbook"], cwd=folder, check=True)
+        yield Path(folder)
+
+
 def columns(rows: Sequence[Sequence[str]], left: Sequence[int] = (0,)) -> str:
     """Align rows of text in columns, numbers to the right."""
     wide = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))]

@@ -14,6 +14,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.text import format_count, join_with_verb
 from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
+from swarmbook.model.record import Record
 from swarmbook.model.released_checks import id_of, title_of
 from swarmbook.model.rundir import RunFolder
 from swarmbook.record import chain as links
@@ -134,18 +135,24 @@ def audit(
 
 def audit_against(folder: Path, policy: Policy) -> Report:
     """Audit a run's folder against a given policy."""
+    return audit_and_read(folder, policy)[0]
+
+
+def audit_and_read(folder: Path, policy: Policy) -> tuple[Report, Record | None]:
+    """Audit a run's folder. If it passes, also return the record in its ledger."""
     facts: dict[str, Any] = {"folder": str(folder)}
+    record = None
     try:
-        _audit(folder, policy, facts)
+        record = _audit(folder, policy, facts)
     except AuditMismatch as mismatch:
         facts.update(finding=str(mismatch), exit_code=mismatch.exit_code, code=mismatch.code.value, next=mismatch.next)
     except OSError as error:
         finding = f"{error.filename or folder} cannot be read: {error.strerror}"
         facts.update(finding=finding, exit_code=EXIT_UNREADABLE, code=Code.RECORD_NOT_READ.value)
-    return Report(**facts)
+    return Report(**facts), record
 
 
-def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
+def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> Record:
     if not folder.is_dir():
         raise AuditMismatch("there is no such folder", EXIT_UNREADABLE)
     path = folder / ledger.FILE
@@ -180,7 +187,7 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
         links.ledger_up_to_journaled_head(chain, policy)
     _check_ledger(chain, manifest_data, facts)
     assert manifest_data is not None
-    _check_summary_and_notebooks_match_ledger(folder, chain)
+    record = _record_matching_its_files(folder, chain)
     facts["signature"] = "unsigned"
     signer = SignatureInfo(key)
     if key:
@@ -197,8 +204,9 @@ def _audit(folder: Path, policy: Policy, facts: dict[str, Any]) -> None:
     links.ledger_up_to_journaled_head(chain, policy)
     _note_unsigned_draft(policy, len(data), facts)
     facts["before"] = links.check_previous_runs(folder, chain, policy)
-    facts["approvals"] = audit_approvals(from_chain(folder, chain), signer, policy)
+    facts["approvals"] = audit_approvals(record, signer, policy)
     _require_trust(key, policy)
+    return record
 
 
 def _note_unsigned_draft(policy: Policy, ledger_size: int, facts: dict[str, Any]) -> None:
@@ -369,10 +377,12 @@ def _load_json(folder: Path, name: str) -> dict[str, Any]:
     return data
 
 
-def _check_summary_and_notebooks_match_ledger(folder: Path, chain: Chain) -> None:
+def _record_matching_its_files(folder: Path, chain: Chain) -> Record:
+    """Build the ledger's record, and check that the summary and the notebooks agree with it."""
     end = chain.end or {}
     try:
-        reported = {chapter.number: chapter.status for chapter in from_chain(folder, chain).reached}
+        record = from_chain(folder, chain)
+        reported = {chapter.number: chapter.status for chapter in record.reached}
         summary = _load_json(folder, "summary.json")
         for name in ("status", "exit_code"):
             if summary[name] != end.get(name):
@@ -400,6 +410,7 @@ def _check_summary_and_notebooks_match_ledger(folder: Path, chain: Chain) -> Non
         raise AuditMismatch(
             "summary.json, a notebook or the ledger is not in the format that swarmbook writes"
         ) from None
+    return record
 
 
 def _identify_signer(
@@ -407,9 +418,13 @@ def _identify_signer(
 ) -> SignatureInfo:
     """Look up the signer in the allowed_signers files. If there is no such file, the result has only the key."""
     cluster = policy.cluster or manifest_data["cluster"]
+    trusted = {} if policy.trusted_keys is None else policy.trusted_keys
     try:
         when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
-        verdict = verify(raw, signature=folder / manifest.SIGNATURE, signers=policy.signers, when=when, cluster=cluster)
+        # _check_signature has verified that this key signed the manifest.
+        verdict = trusted.get((cluster, manifest_data["signer"])) or verify(
+            raw, signature=folder / manifest.SIGNATURE, signers=policy.signers, when=when, cluster=cluster
+        )
     except (KeyError, ValueError):
         raise AuditMismatch(f"{ledger.FILE}: the final event has no timestamp") from None
     except WorldError as error:
@@ -417,6 +432,7 @@ def _identify_signer(
             f"all other checks passed, but {error.what}", error.exit_code, Code.RECORD_NOT_READ
         ) from None
     if verdict.principal:
+        trusted[cluster, verdict.key] = verdict
         return verdict
     if policy.signers:
         known = (

@@ -13,11 +13,12 @@ from pathlib import Path
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.text import format_count, format_hosts
+from swarmbook.model import states
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.record import Record
 from swarmbook.record.approval_file import read_approval
 from swarmbook.record.approvals import RECORDED_APPROVALS, first_uses
-from swarmbook.record.audit import Report, audit_against
+from swarmbook.record.audit import Report, audit_and_read
 from swarmbook.record.chain import read_header
 from swarmbook.record.journal import Journal
 from swarmbook.record.mismatch import EXIT_UNTRUSTED
@@ -25,7 +26,7 @@ from swarmbook.record.policy import Policy, policy_for
 from swarmbook.record.reader import read_record
 from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders, run_order
 from swarmbook.record.sequence import missing_runs, order_problems, read_headers
-from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature
+from swarmbook.record.signing import CLUSTER_PRINCIPAL_PREFIX, BadSignature, have_validity_periods
 from swarmbook.record.store import downloaded_runs, is_store_url
 
 VERIFIED = "verified"
@@ -135,12 +136,14 @@ def _cluster_entries(
     problems = order_problems(headers, journal)
     policy = policy_for(parent / "RUN", root, signers=signers, cluster=parent.name if in_store else None)
     policy = replace(policy, whole_history=True, in_store=in_store, first_uses=first_uses(parent))
+    if not have_validity_periods(policy.signers):
+        policy = replace(policy, trusted_keys={})
 
     def entry_of(name: str) -> Entry:
         return _audited_entry(parent / name, problems.get(name, ""), replace(policy, run=name))
 
     selected = [name for name in expected if RUN_FOLDER_NAME.fullmatch(name) and in_period(name)]
-    with ThreadPoolExecutor(4) as pool:  # threads help, because an audit mostly waits for ssh-keygen
+    with ThreadPoolExecutor(4) as pool:  # threads help if the audits wait for ssh-keygen
         return list(pool.map(entry_of, selected))
 
 
@@ -191,7 +194,7 @@ def _audited_entry(folder: Path, order_problem: str, policy: Policy) -> Entry:
         return replace(entry, finding="the run was recorded, but its directory no longer exists")
     if (folder / "report.html").is_file():
         entry = replace(entry, report=str(folder / "report.html"))
-    report = audit_against(folder, policy)
+    report, record = audit_and_read(folder, policy)
     integrity = (
         "signer not checked" if report.exit_code == EXIT_UNTRUSTED else _INTEGRITY_BY_CODE.get(report.code, ALTERED)
     )
@@ -200,10 +203,12 @@ def _audited_entry(folder: Path, order_problem: str, policy: Policy) -> Entry:
     entry = replace(
         entry, integrity=integrity, finding=report.finding or order_problem, signer=_personal_signer(report)
     )
-    try:
-        record = read_record(folder)
-    except SwarmbookError:  # the audit's finding already explains the error
-        return entry
+    # The ledger of a completed run has every step. Otherwise, the notebooks can add some.
+    if record is None or record.status != states.COMPLETED:
+        try:
+            record = read_record(folder)
+        except SwarmbookError:  # the audit's finding already explains the error
+            return entry
     return replace(
         entry,
         started=datetime.fromtimestamp(record.began, timezone.utc) if integrity == VERIFIED else started,

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from swarmbook.base.errors import UsageError
-from swarmbook.record.signing import allowed_signers
+from swarmbook.record.signing import SignatureInfo, allowed_signers
 
 
 @dataclass(frozen=True)
@@ -27,6 +27,8 @@ class Policy:
         whole_history: All runs of the cluster are audited, so every linked run must be beside the folder.
         in_store: The runs come from a store, which must also have the runs of other computers.
         first_uses: The first run that used each approval for one run; None to look it up beside the folder.
+        trusted_keys: Collects the keys that ``signers`` have accepted, for the other runs of one history; None to look
+            up the key of every run.
     """
 
     root: Path
@@ -39,6 +41,7 @@ class Policy:
     whole_history: bool = False
     in_store: bool = False
     first_uses: Mapping[str, str] | None = None
+    trusted_keys: dict[tuple[str, str], SignatureInfo] | None = None
 
 
 def policy_for(

@@ -31,6 +31,7 @@ from swarmbook.base.files import write_atomic, write_private
 from swarmbook.base.locks import locked_folder
 from swarmbook.base.secrets import watch_cluster_folder
 from swarmbook.model.rundir import approvers_files
+from swarmbook.record.ed25519_signature import ed25519_signer
 from swarmbook.record.journal import Journal
 from swarmbook.state.cluster import Cluster
 
@@ -330,17 +331,45 @@ def allowed_signers(root: Path, cluster: str, named: str | None = None) -> list[
     return [file for file in files if file.is_file()]
 
 
-def _canonical_signature(signature: bytes) -> bytes:
-    """Re-encode a signature as ssh-keygen writes it, to detect edits to the base64 that decode to the same bytes."""
+def have_validity_periods(signers: Sequence[Path]) -> bool:
+    """Tell whether the time of a signature may decide whether these allowed_signers files accept its key."""
     try:
-        blob = base64.b64decode(b"".join(signature.split(b"\n")[1:-2]))
+        return any(re.search(rb"(?i)valid-|cert-authority", file.read_bytes()) for file in signers)
+    except OSError:
+        return True
+
+
+def _decode_signature(signature: bytes) -> bytes:
+    try:
+        return base64.b64decode(b"".join(signature.split(b"\n")[1:-2]))
     except binascii.Error:
         return b""
+
+
+def _canonical_signature(blob: bytes) -> bytes:
+    """Encode a signature as ssh-keygen writes it, to detect edits to the base64 that decode to the same bytes."""
     if not blob.startswith(b"SSHSIG\0\0\0\1"):  # require format version 1, although ssh-keygen also accepts version 0
         return b""
     text = base64.b64encode(blob)
     lines = [text[at : at + 70] for at in range(0, len(text), 70)]
     return b"\n".join([b"-----BEGIN SSH SIGNATURE-----", *lines, b"-----END SSH SIGNATURE-----", b""])
+
+
+def _signing_key(message: bytes, signature: Path, namespace: str) -> str:
+    """Verify a signature, and return its key's fingerprint."""
+    with contextlib.suppress(OSError):  # ssh-keygen describes the error
+        raw = signature.read_bytes()
+        blob = _decode_signature(raw)
+        if _canonical_signature(blob) == raw and (public := ed25519_signer(message, blob, namespace)):
+            return fingerprint(public)
+    try:
+        output = _ssh_keygen("-Y", "check-novalidate", "-n", namespace, "-s", str(signature), stdin=message)
+    except WorldError as error:
+        raise BadSignature(error.seen or error.what) from None
+    raw = signature.read_bytes()
+    if _canonical_signature(_decode_signature(raw)) != raw:
+        raise BadSignature("it is not in the format that ssh-keygen writes")
+    return next(iter(re.findall(r"SHA256:[A-Za-z0-9+/]+", output.decode("utf-8", "replace"))), "")
 
 
 def verify(
@@ -366,15 +395,9 @@ def verify(
             "the signature cannot be checked: ssh-keygen is not installed", next="install the OpenSSH client"
         )
     sign = ("-n", namespace, "-s", str(signature))
-    try:
-        output = _ssh_keygen("-Y", "check-novalidate", *sign, stdin=message).decode("utf-8", "replace")
-    except WorldError as error:
-        raise BadSignature(error.seen or error.what) from None
-    if _canonical_signature(raw := signature.read_bytes()) != raw:
-        raise BadSignature("it is not in the format that ssh-keygen writes")
+    key = _signing_key(message, signature, namespace)
     # Pass the time in the local time zone, as git does.
     time_option = [f"-Overify-time={when.astimezone():%Y%m%d%H%M%S}"] if when else []
-    key = next(iter(re.findall(r"SHA256:[A-Za-z0-9+/]+", output)), "")
     elsewhere = ""
     for file in signers:
         principals = b""

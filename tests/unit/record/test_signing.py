@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import random
 import subprocess
 import time
 from collections.abc import Iterator
@@ -15,6 +16,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.record import signing
 from swarmbook.record.audit import audit
+from swarmbook.record.ed25519_signature import ed25519_signer
 from swarmbook.record.signing import BadSignature, CannotSign, SigningKey, allowed_signers, fingerprint, verify
 from swarmbook.state.cluster import Cluster
 from swarmbook.testing.errors import raises
@@ -127,6 +129,27 @@ def test_only_the_canonical_encoding_of_a_signature_is_accepted(cluster: Cluster
     signature.write_bytes(raw)
     with pytest.raises(BadSignature):
         verify(b"other", signature, [cluster.folder / "allowed_signers"])
+
+
+def test_an_ed25519_signature_is_accepted_only_if_ssh_keygen_accepts_it(cluster: Cluster, home: Path) -> None:
+    def stock_accepts(message: bytes, blob: bytes, namespace: str) -> bool:
+        (home / "s").write_bytes(_armoured(blob))
+        command = ["ssh-keygen", "-Y", "check-novalidate", "-n", namespace, "-s", home / "s"]
+        return subprocess.run(command, input=message, capture_output=True).returncode == 0
+
+    key = SigningKey(cluster)
+    generator = random.Random(1)
+    for size in (0, 1, 70_000):
+        message = generator.randbytes(size)
+        blob = base64.b64decode(b"".join(key.sign(message).split(b"\n")[1:-2]))
+        assert stock_accepts(message, blob, signing.NAMESPACE)
+        assert fingerprint(ed25519_signer(message, blob, signing.NAMESPACE)) == key.fingerprint()
+        for other in ((message + b"x", blob, signing.NAMESPACE), (message, blob, "git")):
+            assert (stock_accepts(*other), ed25519_signer(*other)) == (False, "")
+        for at in range(len(blob)):
+            flipped = blob[:at] + bytes([blob[at] ^ 1 << generator.randrange(8)]) + blob[at + 1 :]
+            assert not ed25519_signer(message, flipped, signing.NAMESPACE)
+            assert not ed25519_signer(message, blob[:at], signing.NAMESPACE)
 
 
 def test_the_allowed_signers_name_the_owner_of_each_key(
