@@ -60,7 +60,7 @@ def read_point(server):
         for (database,) in server.rows("SHOW DATABASES LIKE 'generated%'")
         for name, contents in read_objects(server, database).items()
     }
-    ((gtid,),) = server.rows("SELECT WSREP_LAST_SEEN_GTID()")
+    ((gtid,),) = server.rows("SELECT CAST(WSREP_LAST_SEEN_GTID() AS CHAR)")
     return Point(gtid, objects, read_accounts(server))
 
 
