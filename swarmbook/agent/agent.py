@@ -7,13 +7,14 @@ These threads share the work:
 - A third thread runs the writer's blocking tasks (:class:`WriterTasks`).
 - Two more threads check the member's progress and its disk (:class:`Watchdog`).
 - One thread compares the members' definitions (:class:`SchemaMonitor`).
+- One thread compares the serving members with DNS (:class:`LostNames`).
 - The last thread polls the other members for their outages and positions (:class:`PeerOutages`).
 
 ``Publisher``, ``WriterTasks`` and ``Watchdog`` hold all the state that the threads share. Everything else belongs to
 the control loop, including its connection: a persistent ``mariadb`` client on the Unix socket.
 
-Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_NETWORK, GALERA_EVENTS. On SIGTERM, a writer hands over before the
-agent exits.
+Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_NETWORK, GALERA_EVENTS, GALERA_PEERS, GALERA_SUBNET. On SIGTERM, a
+writer hands over before the agent exits.
 """
 
 from __future__ import annotations
@@ -330,6 +331,8 @@ def main() -> None:
         threading.Thread(target=task.run, daemon=True).start()
     outages = agent.publisher.peer_outages
     threading.Thread(target=outages.run, args=(lambda: agent.writer_tasks.peers,), daemon=True).start()
+    lookup = (os.environ["GALERA_PEERS"], os.environ["GALERA_SUBNET"], lambda: outages.serving)
+    threading.Thread(target=agent.publisher.lost_names.run, args=lookup, daemon=True).start()
     threading.Thread(target=agent.publisher.http.serve, args=(listener,), daemon=True).start()
     agent.run()
 

@@ -23,6 +23,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from swarmbook.agent.http_server import Pollers, Server
+from swarmbook.agent.lost_names import LostNames
 from swarmbook.agent.peer_outages import PeerOutages
 from swarmbook.agent.peers import own_report
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, STABLE_AFTER_S
@@ -59,6 +60,7 @@ class Publisher:
         self.last_change = time.monotonic()
         self.pollers = Pollers()
         self.peer_outages = PeerOutages()
+        self.lost_names = LostNames()
         self.schema_monitor = SchemaMonitor(progress, lambda: self.peer_outages.schemas)
         self.http = Server(self.answer, self.pollers, self.may_delay)
 
@@ -130,6 +132,7 @@ class Publisher:
                 "lagging": self._progress().lags,
                 "position": status.position,
                 "schema": self.schema_monitor.summary() | vars(self.schema_monitor.findings),
+                "lost_names": self.lost_names.members,
                 "clock": time.time(),
                 # Keep this key: without it, members of release 0.1.0 ignore the response's "forks".
                 "view": None,

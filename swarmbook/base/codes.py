@@ -145,6 +145,7 @@ class Code(str, Enum):
     DISK_NOT_EMPTY = "disk-not-empty"
     ENGINE_DOES_NOT_START = "engine-does-not-start"
     ENGINE_LOSES_NAMES = "engine-loses-names"
+    NAME_LOST = "name-lost"
     ENGINE_SAYS_NO = "engine-says-no"
     ENGINE_STOPPED = "engine-stopped"
     MOUNT_POINT_TAKEN = "mount-point-taken"

@@ -36,7 +36,13 @@ def status(params: Params, as_json: bool) -> None:
     """
     from swarmbook.diagnosis.restorable import restorable_summary
     from swarmbook.diagnosis.standby import describe_fence, find_fence, mark_fenced
-    from swarmbook.diagnosis.status import connection_instructions, describe_divergence, describe_outage, status_table
+    from swarmbook.diagnosis.status import (
+        connection_instructions,
+        describe_divergence,
+        describe_lost_names,
+        describe_outage,
+        status_table,
+    )
     from swarmbook.diagnosis.status import status as query_status
     from swarmbook.phases import certificates
 
@@ -47,7 +53,12 @@ def status(params: Params, as_json: bool) -> None:
     book.fleet.remove_hosts(row.node for row in rows if not row.reachable)
     fence = find_fence(book, rows)
     rows = mark_fenced(rows, fence)
-    problem = describe_outage(rows) or describe_fence(book, fence) or describe_divergence(rows)
+    problem = (
+        describe_outage(rows)
+        or describe_fence(book, fence)
+        or describe_divergence(rows)
+        or describe_lost_names(params, rows)
+    )
     table = status_table(rows)
     if as_json:
         say(json.dumps(table.to_json(), indent=2))

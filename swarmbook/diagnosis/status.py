@@ -12,11 +12,13 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import endpoint_addresses
 from swarmbook.components.galera.agents import AgentStatus, agent_status_probe
+from swarmbook.components.galera.lost_names import nodes_lacking_names, repair_command
 from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.diagnosis.endpoint import endpoint_lines, is_endpoint_deployed, role_of
 from swarmbook.model.checks import Table
 from swarmbook.model.health import ClusterStatus, ConsulRole, ContainerState, EngineState, GaleraState, Role, SwarmState
 from swarmbook.model.node import Endpoint, Node
+from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
@@ -43,6 +45,7 @@ class NodeStatus:
         stall: The session or fault on its member that blocks commits; usually empty.
         impairment: The fault or the lag that makes its member unhealthy; usually empty.
         divergence: The objects in which its member differs, or may differ, from the others; usually empty.
+        name_lost_on: The nodes on which its member's name does not resolve; usually empty.
     """
 
     node: str
@@ -60,6 +63,7 @@ class NodeStatus:
     stall: str = ""
     impairment: str = ""
     divergence: str = ""
+    name_lost_on: tuple[str, ...] = ()
 
     @property
     def reachable(self) -> bool:
@@ -73,7 +77,7 @@ class NodeStatus:
 
     @property
     def healthy(self) -> bool:
-        impaired = self.full or self.stall or self.impairment or self.divergence
+        impaired = self.full or self.stall or self.impairment or self.divergence or self.name_lost_on
         return self.reachable and self.serves and not impaired and self.consul is ContainerState.RUNNING
 
     @property
@@ -82,7 +86,8 @@ class NodeStatus:
         full = "max_connections reached" if self.full else ""
         stall = f"holds up commits ({self.stall})" if self.stall else ""
         state = _describe(self.galera, self.component, ", ")
-        return ", ".join(filter(None, [state, full, stall, self.impairment, self.divergence, self.writer_role]))
+        lost = f"name lost on {' '.join(self.name_lost_on)}" if self.name_lost_on else ""
+        return ", ".join(filter(None, [state, full, stall, self.impairment, self.divergence, lost, self.writer_role]))
 
     def cells(self) -> list[str]:
         """Return the row's table cells. For an unresponsive node, only the reason is shown."""
@@ -156,6 +161,7 @@ def _describe_divergence(agent: AgentStatus) -> str:
 def status(book: Book) -> list[NodeStatus]:
     """Query the status of every node in the inventory."""
     members = book.params.members()
+    lost_names: dict[str, tuple[str, ...]] = {}
 
     def query(host: Host) -> NodeStatus:
         try:
@@ -170,6 +176,7 @@ def status(book: Book) -> list[NodeStatus]:
                 agent_status = host.ask(retry, quiet=True)
             if agent_status is None:
                 return replace(row, impairment="its agent does not respond" if row.serves else "")
+            lost_names[host.name] = agent_status.lost_names
             return replace(
                 row,
                 writer_role=role_of(agent_status),
@@ -181,7 +188,9 @@ def status(book: Book) -> list[NodeStatus]:
         except SwarmbookError as error:
             return NodeStatus(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 
-    return mark_missing_writer(list(book.fleet.each(query).values()))
+    rows = book.fleet.each(query).values()
+    lacking = nodes_lacking_names(book.params, dict(sorted(lost_names.items())))
+    return mark_missing_writer([replace(row, name_lost_on=tuple(lacking.get(row.node, ()))) for row in rows])
 
 
 def mark_missing_writer(rows: list[NodeStatus]) -> list[NodeStatus]:
@@ -225,6 +234,20 @@ def describe_divergence(rows: list[NodeStatus]) -> str:
             *findings,
             "To compare them: swarmbook verify PARAMS --deep",
             f"For help: swarmbook explain {Code.MEMBERS_DIFFER}",
+        ]
+    )
+
+
+def describe_lost_names(params: Params, rows: list[NodeStatus]) -> str:
+    """Give the repair for the members whose names do not resolve. Empty if there are none."""
+    commands = [f"  {repair_command(params, row.node)}" for row in rows if row.name_lost_on]
+    if not commands:
+        return ""
+    return "\n".join(
+        [
+            "Docker has lost the name of a serving member. On a manager, restart one member at a time:",
+            *commands,
+            f"For help: swarmbook explain {Code.NAME_LOST}",
         ]
     )
 

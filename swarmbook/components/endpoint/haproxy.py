@@ -29,6 +29,7 @@ global
     max-spread-checks 1
     lua-load /usr/local/share/swarmbook/cut.lua
     lua-load /usr/local/share/swarmbook/hold.lua
+    lua-load /usr/local/share/swarmbook/keep.lua
     # On a stop, let short sessions finish. Pooled connections never close, and the node accepts no new connections meanwhile.
     hard-stop-after 2s
 
@@ -80,14 +81,17 @@ backend members
     # If the address now belongs to a member of another cluster, this header makes its agent fail the check.
     http-check send meth GET uri /{role} hdr X-Galera-Cluster {cluster}
     http-check disable-on-404
-    default-server check port {port} inter {inter}ms fastinter 50ms downinter {inter}ms fall 2 rise 1 resolvers engine init-addr none resolve-prefer ipv4
-    server-template member {places} {cluster}:3306
+    default-server check port {port} inter {inter}ms fastinter 50ms downinter {inter}ms fall 2 rise 1
+    server-template member {places} {cluster}:3306 resolvers engine init-addr none resolve-prefer ipv4
+    # For keep.lua.
+    server-template kept {kept} 127.0.0.1:3306 disabled
 """
 
 
 def haproxy_cfg(params: Params, role: str) -> str:
     """Return the HAProxy configuration for the role ``writer`` or ``reader``."""
     wan = params.galera_network == "wan"
+    slots = _SLOT_MULTIPLE * math.ceil(3 * len(params.members()) / _SLOT_MULTIPLE)
     return _CONFIG_TEMPLATE.format(
         role=role,
         cluster=params.mariadb_cluster_name,
@@ -96,7 +100,8 @@ def haproxy_cfg(params: Params, role: str) -> str:
         inter=_WAN_CHECK_INTERVAL_MS if wan else _CHECK_INTERVAL_MS[role],
         check_timeout=1500 if wan else 700,
         wanted="any" if role == "reader" else "one",
-        places=_SLOT_MULTIPLE * math.ceil(3 * len(params.members()) / _SLOT_MULTIPLE),
+        places=slots,
+        kept=slots // 3,
     )
 
 

@@ -61,6 +61,7 @@ class AgentStatus:
         impairment: The fault or the lag that makes the member unhealthy, even if it is Synced.
         differing: Some objects whose definitions differ from those of the majority.
         uncompared: Some tables that a schema change may have given different rows on the members.
+        lost_names: The serving members whose names do not resolve on this node.
     """
 
     container: str
@@ -79,6 +80,7 @@ class AgentStatus:
     impairment: str = ""
     differing: tuple[str, ...] = ()
     uncompared: tuple[str, ...] = ()
+    lost_names: tuple[str, ...] = ()
 
     @property
     def role(self) -> str:
@@ -134,6 +136,7 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         impairment=_impairment(progress, lagging=data.get("lagging") is True),
         differing=tuple(line(str(name)) for name in schema.get("differing", ())),
         uncompared=tuple(line(str(name)) for name in schema.get("uncompared", ())),
+        lost_names=tuple(name(str(member)) for member in data.get("lost_names", ())),
     )
 
 

@@ -11,7 +11,7 @@ RUN set -eu; \
     rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/dpkg/*-old /etc/haproxy/haproxy.cfg; \
     haproxy -v
 
-COPY cut.lua hold.lua haproxy-watchdog /usr/local/share/swarmbook/
+COPY cut.lua hold.lua keep.lua haproxy-watchdog /usr/local/share/swarmbook/
 
 ENV LANG=C.UTF-8
 EXPOSE 3306

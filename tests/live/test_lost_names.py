@@ -1,0 +1,78 @@
+"""Docker's DNS loses a member's name on the other nodes, as Docker 29.0 to 29.7 can after a network outage."""
+
+import contextlib
+import ipaddress
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from .conftest import until
+from .test_endpoint import NODES, WRITER, Load, connect, container, inside, lab, writer  # noqa: F401
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
+PROXY = "galera-endpoint_writer"
+
+
+@pytest.fixture
+def cluster(lab):  # noqa: F811
+    lab.ensure_built()
+    return lab
+
+
+def address_of(cluster, node):
+    return inside(cluster, node, "mariadb -Ne 'SELECT @@wsrep_node_address'").partition(":")[0]
+
+
+def hide(cluster, node, service, address, replacement):
+    """Replace an address in every DNS response that a service's container receives."""
+    pid = cluster.machine(node).sh(f"docker inspect -f '{{{{.State.Pid}}}}' {container(cluster, node, service)}")
+    namespace = cluster.machine(node).sh(f"readlink /proc/{pid}/ns/net")
+    rules = "\n".join(
+        f"ip saddr 127.0.0.11 meta l4proto udp @th,{bit},32 {int(ipaddress.ip_address(address))} "
+        f"@th,{bit},32 set {int(ipaddress.ip_address(replacement))}"
+        for bit in range(160, 2000, 8)
+    )
+    table = f"table ip hidden {{\nchain output {{\ntype filter hook output priority 0;\n{rules}\n}}\n}}\n"
+    for link in Path("/proc").glob("[0-9]*/ns/net"):
+        with contextlib.suppress(FileNotFoundError, PermissionError):  # the process has exited, or is not ours
+            if str(link.readlink()) == namespace:
+                subprocess.run(["nsenter", f"--net={link}", "nft", "-f", "-"], input=table, text=True, check=True)
+                return
+    raise AssertionError(f"no process is in {namespace}")
+
+
+def answering_member(cluster, node):
+    with contextlib.closing(connect(cluster, node, WRITER)) as connection, connection.cursor() as cursor:
+        cursor.execute("SELECT @@wsrep_node_name")
+        return cursor.fetchone()[0]
+
+
+def test_a_lost_name_is_reported_and_the_endpoint_keeps_its_writer(cluster):
+    lost = writer(cluster)
+    address = address_of(cluster, lost)
+    others = [node for node in NODES if node != lost]
+    for node in others:
+        for service in (f"galera_{node}", PROXY):
+            hide(cluster, node, service, address, replacement=address_of(cluster, node))
+        resolved = inside(cluster, node, "getent ahostsv4 galera.").split()
+        assert address not in resolved and address_of(cluster, node) in resolved
+
+    repair = f"docker service update --force galera_{lost}"
+    until(lambda: repair in cluster.book("status").output, pause=5)
+    cluster.book("status").expect(1)
+    assert "name-lost" in cluster.book("verify", "--only", "08").expect(1).output
+
+    for node in others:
+        logs = f"docker logs {container(cluster, node, PROXY)} 2>&1"
+        until(lambda node=node, logs=logs: f"keeping {address}" in cluster.machine(node).sh(logs), pause=5)
+    assert {answering_member(cluster, node) for node in NODES} == {f"galera-{lost}"}
+
+    with Load(cluster, "lost-name") as load:
+        cluster.machine(NODES[0]).sh(repair)
+        successor = writer(cluster)
+        load.wait_for_commits()
+    assert {answering_member(cluster, node) for node in NODES} == {f"galera-{successor}"}
+    stored = inside(cluster, successor, "mariadb -Ne 'SELECT id FROM app.rows_of_load'").split()
+    assert {row for _, row in load.commits} <= set(stored)
+    until(lambda: cluster.book("status").code == 0, pause=5)
