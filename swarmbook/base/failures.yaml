@@ -471,8 +471,17 @@ engine-loses-names:
   fix: |
     Install Docker 29.8 or later. For a node without Docker, set `docker_source: docker`; swarmbook never replaces an installed engine.
     If the overlay is encrypted and the nodes run 29.2.0 or earlier, upgrade all nodes together, during planned downtime. Otherwise upgrade one node at a time.
-    To restore a lost name, run `docker service update --force SERVICE` on a manager. This restarts the service's containers.
   test: tests/unit/phases/provision/test_preflight.py::test_an_engine_that_loses_service_names_gets_a_warning
+
+name-lost:
+  title: A member's name does not resolve
+  codes: [name-lost]
+  means: A member serves, but for at least 30 seconds its name has not resolved on another member's node. Docker 29.0 to 29.7 can cause this. Prometheus may report the member as down, and a member that starts may not find it.
+  fix: |
+    On a manager, run `docker service update --force SERVICE` with the service that `swarmbook status PARAMS` names. This restarts the member, so wait until it is Synced before you restart another member.
+    Until then, a running endpoint keeps the member, and closes its sessions once after two minutes. An endpoint that starts later cannot find the member.
+    The same command restores the names of any other service.
+  test: tests/live/test_lost_names.py::test_a_lost_name_is_reported_and_the_endpoint_keeps_its_writer
 
 image-self-test-failed:
   title: The Consul image failed its self-test
