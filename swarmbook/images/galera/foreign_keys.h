@@ -9,7 +9,7 @@
 
 #define OPTION_NO_FOREIGN_KEY_CHECKS (1LL << 26)
 
-#define DECODED(path, part) "CONVERT(CONVERT(BINARY SUBSTRING_INDEX(" path ", '/', " #part ") USING filename) USING utf8mb3)"
+#define DECODED(path, part) "CONVERT(CONVERT(BINARY SUBSTRING_INDEX(" path ", '/', " #part ") USING filename) USING utf8mb3) COLLATE utf8mb3_general_ci"
 #define TABLE_EXISTS(side) \
   "EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = k." side "_database AND TABLE_NAME = k." side ")"
 /* NULL for any other type, which therefore never counts as a mismatch. */
