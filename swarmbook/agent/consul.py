@@ -7,7 +7,8 @@ The service GALERA_CLUSTER reflects the member's Galera state:
     critical  any other state, including a joiner that is not ready; Consul's DNS omits it
 
 Once writer election is enabled, the services GALERA_CLUSTER-writer and GALERA_CLUSTER-reader are passing while the
-member has that role, and critical otherwise. Each check has a TTL, so an unresponsive member becomes critical.
+member has that role, and critical otherwise. Each check has a TTL, so an unresponsive member becomes critical. A new
+writer does not wait for that, and removes its predecessor's writer service from the catalog.
 
 This program runs as root, because only root can read the Consul token. On SIGTERM, it deregisters the member and exits.
 
@@ -160,6 +161,7 @@ class Registration:
         self._sent: dict[str, tuple[Check | None, float]] = {}
         self._last_error: str | None = None
         self._last_logged = ""
+        self._previous_writer = ""
 
     def update(self, current: list[Check], now: float) -> None:
         """Send the checks that have changed or have used a third of their TTL. ``now`` is monotonic time."""
@@ -174,6 +176,23 @@ class Registration:
             # After an error, register again next time, because Consul may have lost the service.
             self._sent[check.role] = (None, float("-inf")) if error else (check, now)
             self._log_change(error, check)
+
+    def remove_previous_writer(self, report: Mapping[str, Any]) -> None:
+        """Remove the previous writer from the catalog once this member accepts writes.
+
+        That member's Consul agent registers the service again when its check changes. If the request fails, the check's
+        TTL still expires.
+        """
+        if not report.get("writer"):
+            if report.get("writer_is") not in (None, "", self._environment["GALERA_MEMBER"]):
+                self._previous_writer = report["writer_is"]
+        elif self._previous_writer:
+            node = self._previous_writer.removeprefix(f"{self._environment['GALERA_CLUSTER']}-")
+            if error := self._put(
+                "/v1/catalog/deregister", {"Node": node, "ServiceID": f"{self._previous_writer}-writer"}
+            ):
+                log(f"{self._previous_writer} was not removed from the writer's name: {error}")
+            self._previous_writer = ""
 
     def _send(self, check: Check, *, registered: bool) -> str:
         id_ = self._id(check.role)
@@ -262,6 +281,7 @@ def main() -> None:
             last_fresh = report
             last_fresh_at = now
         registration.update(checks(report, last_fresh if now - last_fresh_at < _STALE_GRACE_S else {}, starting), now)
+        registration.remove_previous_writer(report)
     registration.deregister()
 
 

@@ -36,9 +36,14 @@ def _approved_run_options(command: Callable[..., Any]) -> Callable[..., Any]:
     metavar="N",
     help="Random seed for the fault's start time, target and duration.  [default: the drill_seed parameter]",
 )
+@click.option(
+    "--route",
+    type=click.Choice(["endpoint", "consul"]),
+    help="Connect through the endpoint, or to Consul's names.  [default: the use_route parameter]",
+)
 @record_options
 @json_option
-def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -> None:
+def drill(params: Params, fault: str | None, seed: int | None, route: str | None, **options: Any) -> None:
     """Inject a fault into a lab cluster and check for data loss.
 
     Runs a test workload during the fault (notebook 30). The drill passes if every acknowledged commit exists exactly
@@ -52,7 +57,7 @@ def drill(params: Params, fault: str | None, seed: int | None, **options: Any) -
 
     require_lab(params)
     require_machines(params, "drill")
-    given = {"drill_fault": fault, "drill_seed": seed}
+    given = {"drill_fault": fault, "drill_seed": seed, "use_route": route}
     overrides = {key: value for key, value in given.items() if value is not None}
     exit_with(Session(params.model_copy(update=overrides), [PhaseId.DRILL], "drill", **options).run())
 

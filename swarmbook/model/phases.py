@@ -181,6 +181,7 @@ _MAINTENANCE_PHASES = (
         kind=Kind.MAINTENANCE,
         steps=(
             StepEntry("workload.reach", "Connect as the application"),
+            StepEntry("workload.reach_by_consul", "Connect without the proxy"),
             StepEntry("workload.work", "Run the workload"),
             StepEntry("workload.prove", "Verify the committed data"),
         ),

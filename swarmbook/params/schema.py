@@ -314,7 +314,7 @@ class Params(BaseModel):
     )
     mariadb_port: int = _param(
         0,
-        "01 03 05 07 08 22",
+        "01 03 05 07 08 09 22 30",
         "host port at which clients reach the Galera member on each node; 0: not published",
         ge=0,
         le=65535,
@@ -568,6 +568,9 @@ class Params(BaseModel):
         "number of the sample application's write connections; it opens half as many read connections",
         ge=1,
         le=64,
+    )
+    use_route: Literal["endpoint", "consul"] = _param(
+        "endpoint", "09 30", "how the sample application connects: through the endpoint, or to Consul's names"
     )
     use_keep: bool = _param(False, "09", "keep the sample application's tables after it exits")
     drill_fault: Literal[

@@ -499,6 +499,15 @@ class Host:
         return ""
 
     @contextlib.contextmanager
+    def channel_to(self, address: str, port: int, timeout_s: float) -> Iterator[Any]:
+        """Yield a socket-like connection from the node to an address. The timeout applies to each of its operations."""
+        transport = self.connection().transport
+        channel = transport.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout_s)
+        with contextlib.closing(channel):
+            channel.settimeout(timeout_s)
+            yield channel
+
+    @contextlib.contextmanager
     def forward(self, address: str, port: int) -> Iterator[int]:
         """Forward a local loopback port to an address that the node can reach.
 

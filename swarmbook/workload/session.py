@@ -109,7 +109,13 @@ def _translate_error(error: Exception, what: str, where: str) -> Exception:
 
 
 def log_in(
-    where: str, host: str, port: int, login: Login, context: ssl.SSLContext, recording: Recording | None = None
+    where: str,
+    host: str,
+    port: int,
+    login: Login,
+    context: ssl.SSLContext,
+    recording: Recording | None = None,
+    timeout_s: float = TIMEOUT_S,
 ) -> Session:
     """Log in over TLS, or raise :class:`DatabaseError`. ``context`` verifies the server's certificate and name."""
     try:
@@ -123,8 +129,8 @@ def log_in(
             database=login.database,
             ssl=context,
             connect_timeout=_CONNECT_TIMEOUT_S,
-            read_timeout=TIMEOUT_S,
-            write_timeout=TIMEOUT_S,
+            read_timeout=timeout_s,
+            write_timeout=timeout_s,
         )
     except Exception as error:
         raise _translate_error(error, f"the application cannot log in to {where}", where) from None

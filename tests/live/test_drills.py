@@ -11,6 +11,7 @@ from typing import get_args
 import pytest
 
 from swarmbook.params import Params
+from swarmbook.record.reader import read_record
 
 from .conftest import Lab, until
 
@@ -113,3 +114,20 @@ def test_a_member_that_a_backup_desyncs_after_the_recovery_does_not_fail_the_dri
     result = lab.call([sys.executable, "-c", DRILL_WITH_LATE_DESYNC, lab.file()]).expect(0).json
     assert result["states"] == ["Donor/Desynced"]
     assert result["whole_s"] is not None and result["kept"] and not result["unhealed"]
+
+
+@pytest.mark.parametrize("fault", ["kill", "pause", "cut", "switch", "consul-leader"])
+def test_consuls_names_lose_no_commit_and_lead_to_one_writer(lab, fault):
+    lab.ensure_built()
+    lab.book("drill", "--fault", fault, "--seed", "7", "--route", "consul").expect(0)
+    result = json.loads((lab.runs[-1] / "drill.json").read_text())
+    assert result["kept"] and result["acknowledged"] > 50 and not result["double_s"] and not result["wrong"]
+
+
+def test_notebook_09_runs_through_consuls_names(lab):
+    lab.ensure_built()
+    lab.book("run", "--only", "09", use_route="consul", use_seconds=2).expect(0)
+    writer = lab.book("endpoint", "--json").expect(0).json["writer"]
+    assert writer["consul"] == "galera-writer.service.consul:3306"
+    targets = [check.seen for _, check in read_record(lab.runs[-1]).checks if "service.consul" in check.name]
+    assert targets == [writer["member"]] * 3

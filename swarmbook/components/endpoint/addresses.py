@@ -10,7 +10,7 @@ from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.haproxy import published_port
 from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
-from swarmbook.components.galera.members import ROLES, endpoint_name, member_name
+from swarmbook.components.galera.members import ROLES, consul_name, endpoint_name, member_name
 from swarmbook.model.node import Endpoint
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 
@@ -25,6 +25,7 @@ class Address:
         others: Alternative addresses, as HOST:PORT.
         user: ``mariadb_user``, which may be empty.
         password_file: The file with the user's password, or empty if swarmbook did not generate it.
+        consul: The role's name in Consul, as HOST:PORT. It leads directly to the members.
     """
 
     host: str
@@ -35,6 +36,7 @@ class Address:
     database: str
     ca: str
     password_file: str
+    consul: str = ""
 
     def to_json(self) -> dict[str, Any]:
         """Return the fields as JSON-compatible data."""
@@ -118,4 +120,5 @@ def _address_for(book: Book, role: str) -> Address:
         database=params.mariadb_database,
         ca=str(folder / "pki" / "database" / "ca.pem"),
         password_file=str(password_file) if generated else "",
+        consul=f"{consul_name(params, role)}:{params.mariadb_port or 3306}",
     )

@@ -18,6 +18,11 @@ ROLES = ("writer", "reader")
 MONITORING_SERVICES = ("prometheus", "node-exporter", "mysqld-exporter", "image-keeper")
 
 
+def consul_name(params: Params, role: str) -> str:
+    """Return the name that Consul resolves to the members with a role."""
+    return f"{endpoint_name(params, role)}.service.consul"
+
+
 def member_name(params: Params, node: str) -> str:
     """Return the name of a node's member. It is also its overlay alias, ``wsrep_node_name`` and certificate name."""
     return f"{params.mariadb_cluster_name}-{node}"

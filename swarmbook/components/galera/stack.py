@@ -13,7 +13,7 @@ from swarmbook.base import secrets
 from swarmbook.book.book import Book
 from swarmbook.components.ca_rotation import cas_in_rotation
 from swarmbook.components.galera.data import data_folder, volume_name
-from swarmbook.components.galera.members import ROLES, endpoint_name, member_name
+from swarmbook.components.galera.members import ROLES, consul_name, endpoint_name, member_name
 from swarmbook.components.galera.replication_source import source_secrets
 from swarmbook.components.galera.scripts import Scripts
 from swarmbook.components.galera.settings import settings_of
@@ -65,8 +65,7 @@ def certificate_names(params: Params, node: Node, nodes: Sequence[Node]) -> list
     cluster = params.mariadb_cluster_name
     names = [member_name(params, node.name), cluster, f"{cluster}.service.consul"]
     for role in ROLES:
-        endpoint = endpoint_name(params, role)
-        names += [endpoint, f"{endpoint}.service.consul"]
+        names += [endpoint_name(params, role), consul_name(params, role)]
     for entry in entry_nodes:
         names += [entry.name, entry.private_address]
     names += [entry.public_address for entry in entry_nodes if not ip_address(entry.public_address).is_loopback]

@@ -1,4 +1,4 @@
-"""Connect the workload to the endpoint on each node, or to each member."""
+"""Connect the workload to the endpoint on each node, to Consul's names, or to each member."""
 
 from __future__ import annotations
 
@@ -10,14 +10,15 @@ from swarmbook.base.errors import UsageError
 from swarmbook.base.secrets import password
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import published_endpoints
-from swarmbook.components.galera.members import endpoint_name, endpoint_service, member_name, service_name
+from swarmbook.components.galera.members import consul_name, endpoint_name, endpoint_service, member_name, service_name
 from swarmbook.components.galera.sql import container_address_probe
+from swarmbook.components.workload.consul_route import ConsulConnector
 from swarmbook.model.node import Endpoint
 from swarmbook.net.sql import Content, Recording
 from swarmbook.net.tls import FixedHostnameContext
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose
-from swarmbook.workload.session import DatabaseError, Login, Session, log_in
+from swarmbook.workload.session import Connector, DatabaseError, Login, Session, log_in
 
 _LOOKUP_TIMEOUT_S = 10.0
 
@@ -139,8 +140,44 @@ class SshConnector:
         self._tunnel.close()
 
 
+def has_consul_route(book: Book) -> bool:
+    """Tell whether this computer can reach the addresses behind Consul's names."""
+    port = book.params.mariadb_port
+    return bool(port) and not any(node.tunnelled(port) for node in book.cluster.nodes)
+
+
+def consul_connectors(book: Book, role: str, *, recorded: bool = True) -> list[Connector]:
+    """Return one connector per node, which resolves a role's name with that node's Consul agent.
+
+    Raises:
+        UsageError: This computer cannot reach the members directly.
+    """
+    if not has_consul_route(book):
+        raise UsageError(
+            "the sample application cannot reach the members behind Consul's names",
+            where=f"cluster {book.cluster.name}",
+            wanted="a mariadb_port that this computer reaches without a tunnel",
+            next="set use_route to endpoint, or set mariadb_port and then: swarmbook run PARAMS",
+        )
+    name = consul_name(book.params, role)
+    context = _tls_context_factory(book)(name)
+    login = login_of(book)
+    return [
+        ConsulConnector(
+            book.fleet[node],
+            name,
+            book.cluster.nodes,
+            port=book.params.mariadb_port,
+            login=login,
+            context=context,
+            recording=Recording(book.transcript, node, Content.OWN, name) if recorded else None,
+        )
+        for node in book.ready()
+    ]
+
+
 def role_connectors(book: Book, role: str, *, recorded: bool = True) -> list[DirectConnector | SshConnector]:
-    """Return one connector per node for a role. They use the published port if there is one, or else SSH.
+    """Return one connector per node for a role of the endpoint. They use a published port, or else SSH.
 
     Without ``recorded``, the caller must record a summary of the statements.
     """

@@ -15,7 +15,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import current_writer
 from swarmbook.components.galera.members import member_name
-from swarmbook.components.workload.connections import member_connectors, role_connectors
+from swarmbook.components.workload.connections import consul_connectors, member_connectors, role_connectors
 from swarmbook.components.workload.folder import create_workload_folder, load_figures, mark_tables_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.model.command import Excerpt, Via
@@ -93,13 +93,11 @@ def run_workload(
         OutOfOrder: The endpoint is not deployed.
     """
     current_writer(book)
+    connectors = consul_connectors if book.params.use_route == "consul" else role_connectors
+    writers = connectors(book, "writer", recorded=False)
+    readers = connectors(book, "reader", recorded=False)
     folder = create_workload_folder(book.cluster.name)
-    application = Application(
-        role_connectors(book, "writer", recorded=False),
-        role_connectors(book, "reader", recorded=False),
-        folder,
-        book.params.use_connections,
-    )
+    application = Application(writers, readers, folder, book.params.use_connections)
     summary = Request("here", _SUMMARY, Via.SQL, excerpts=[Excerpt(_SUMMARY)])
     try:
         with book.transcript.sending(summary):

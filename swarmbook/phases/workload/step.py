@@ -6,8 +6,8 @@ from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
 from swarmbook.components.endpoint.addresses import current_writer
-from swarmbook.components.galera.members import ROLES, endpoint_name
-from swarmbook.components.workload.connections import role_connectors
+from swarmbook.components.galera.members import ROLES, consul_name, endpoint_name
+from swarmbook.components.workload.connections import consul_connectors, has_consul_route, role_connectors
 from swarmbook.components.workload.folder import last_run_folder, workload_lock
 from swarmbook.components.workload.run import (
     draw_workload,
@@ -49,6 +49,22 @@ def reach(book: Book) -> CheckTable:
             )
             rows.append(equal(connector.name, id_of("TLS to {name}, host name verified", name=name), "TLSv1.3", tls))
     return CheckTable(rows)
+
+
+@look()
+def reach_by_consul(book: Book) -> CheckTable:
+    """Resolve the writer's name with each node's Consul agent, and log in at that address.
+
+    Raises:
+        OutOfOrder: There is no endpoint.
+    """
+    writer = current_writer(book) or "none"
+    title = f"target of {consul_name(book.params, 'writer')}"
+    if not has_consul_route(book):
+        skipped = "not tried, because this computer cannot reach mariadb_port"
+        return CheckTable([Check("cluster", title, wanted=writer, seen=skipped, ok=True)])
+    connectors = consul_connectors(book, "writer")
+    return CheckTable([equal(connector.name, title, writer, _member_and_tls(connector)[0]) for connector in connectors])
 
 
 def _member_and_tls(connector: Connector) -> tuple[str, str]:

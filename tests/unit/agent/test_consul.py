@@ -84,6 +84,17 @@ class FakeConsul:
         return ""
 
 
+def test_a_new_writer_removes_its_predecessor_once_and_only_after_it_accepts_writes() -> None:
+    requests = []
+    registration = Registration(lambda path, body: requests.append((path, body)) or "", ENVIRONMENT)
+    for report in ({"writer_is": "galera-sw-2"}, {}, {"writer_is": "galera-sw1"}):
+        registration.remove_previous_writer(report)
+    assert not requests
+    for _ in range(2):
+        registration.remove_previous_writer({"writer_is": "galera-sw1", "writer": True})
+    assert requests == [("/v1/catalog/deregister", {"Node": "sw-2", "ServiceID": "galera-sw-2-writer"})]
+
+
 def test_a_changed_check_is_sent_at_once_and_an_unchanged_check_before_its_ttl_expires(
     capfd: pytest.CaptureFixture[str],
 ) -> None:
