@@ -77,6 +77,12 @@ def test_rotating_one_password_keeps_the_grants(lab: Lab) -> None:
     assert root(lab, unchanged) == before
 
 
+def test_the_applications_account_can_be_used_while_its_password_is_rotated(lab):
+    for _stage in range(2):
+        lab.book("rotate", "password").expect(0)
+        assert lab.book("sql", "--json", "SELECT 1 AS n").expect(0).json == [{"n": 1}]
+
+
 def test_the_production_checklist_lists_what_is_missing(lab: Lab) -> None:
     found = {each["name"]: each for each in lab.book("verify", "--production", "--json").expect(1).json["requirements"]}
     assert not [each for each in found.values() if "could not check" in each["actual"]]

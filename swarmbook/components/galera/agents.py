@@ -232,7 +232,12 @@ def serving_writer(book: Book) -> str:
     Raises:
         WorldError: No member accepts writes.
     """
+    return serving_writer_with_status(book)[0]
+
+
+def serving_writer_with_status(book: Book) -> tuple[str, AgentStatus]:
+    """Like :func:`serving_writer`, and also return the status of the writer's agent."""
     node, agents = find_writer(book, skip_unreachable=True)
     if agents[node].role == "neither":
         raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
-    return node
+    return node, agents[node]

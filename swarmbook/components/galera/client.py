@@ -13,16 +13,13 @@ from pymysql.constants import CLIENT, FIELD_TYPE
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import serving_writer
+from swarmbook.components.galera.agents import serving_writer_with_status
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.root_session import socket_command
-from swarmbook.components.galera.sql import address_of
+from swarmbook.components.galera.sql import address_of, application_password
 from swarmbook.net.sql import Connection, Content, Recording, connect_through_stream
-from swarmbook.net.tls import FixedHostnameContext
-from swarmbook.params.accounts import password_name
 from swarmbook.ssh.channel import CommandStreams, Output, Sink
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.state.pki import Purpose
 
 #: Reads the password and the statements from standard input. The client starts only when the input is complete, because
 #: it would execute a statement that a lost connection has truncated.
@@ -55,24 +52,19 @@ class Client:
             raise UsageError(
                 "the cluster has no application account (mariadb_user)", next="swarmbook sql PARAMS --root"
             )
-        node = _node_of(book, member) if member else serving_writer(book)
+        if member:
+            node = _node_of(book, member)
+            self._container = _running_container(book, node)
+        else:
+            node, agent = serving_writer_with_status(book)
+            self._container = agent.container
         self._book = book
         self._root = root
         self._host = book.fleet[node]
-        containers = self._host.ask(running_containers_probe(service_name(params, node)), quiet=True)
-        if not containers:
-            raise WorldError(
-                f"the member on {node} is not running",
-                where=node,
-                next="swarmbook status PARAMS",
-                code=Code.MEMBER_DOWN,
-            )
-        self._container = containers[0]
         self._password = ""
         if not root:
             with book.cluster.read_only():
-                secret = book.cluster.secret(password_name(params, params.mariadb_user), params.mariadb_password)
-            self._password = secret.reveal()
+                self._password = application_password(book).reveal()
         # Without a quorum, a member answers SELECT only with dirty reads. They disable wsrep_sync_wait.
         self._setup = f"SET SESSION wsrep_dirty_reads = {_NOT_READY if member else 'OFF'}"
         if root:
@@ -128,6 +120,9 @@ class Client:
 
     @contextlib.contextmanager
     def _connect(self) -> Iterator[Any]:
+        from swarmbook.net.tls import FixedHostnameContext
+        from swarmbook.state.pki import Purpose
+
         params = self._book.params
         options: dict[str, Any] = {
             "autocommit": True,
@@ -155,6 +150,15 @@ class Client:
                     **options,
                 )
             yield stack.enter_context(connection)
+
+
+def _running_container(book: Book, node: str) -> str:
+    containers = book.fleet[node].ask(running_containers_probe(service_name(book.params, node)), quiet=True)
+    if not containers:
+        raise WorldError(
+            f"the member on {node} is not running", where=node, next="swarmbook status PARAMS", code=Code.MEMBER_DOWN
+        )
+    return containers[0]
 
 
 def _node_of(book: Book, member: str) -> str:

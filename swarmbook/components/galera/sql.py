@@ -11,6 +11,7 @@ from typing import Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, WorldError
 from swarmbook.base.external_errors import describe_error, is_external, translate_errors
+from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.components.galera.members import (
@@ -25,10 +26,9 @@ from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.transcript import Request
 from swarmbook.net.sql import Connection, Content, Recording
-from swarmbook.net.tls import FixedHostnameContext
+from swarmbook.params.accounts import password_name
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
-from swarmbook.state.pki import Purpose, issue_operator_certificate
 
 #: The account that swarmbook uses for verification, and the only schema that it may write to.
 VERIFIER = "swarmbook"
@@ -54,6 +54,10 @@ def connect(
         OutOfOrder: The service has not been deployed.
         WorldError: The container is not running, or the login fails.
     """
+    # `swarmbook sql` starts sooner without these modules.
+    from swarmbook.net.tls import FixedHostnameContext
+    from swarmbook.state.pki import Purpose, issue_operator_certificate
+
     server_name = endpoint_name(book.params, endpoint) if endpoint else member_name(book.params, name)
     # Look up the address first. If phase 07 has not run, the lookup fails before a CA is created.
     address = at or address_of(book, name, endpoint)
@@ -123,6 +127,13 @@ docker network inspect --format "{{(index .Containers \\"$c\\").IPv4Address}}" d
         return ContainerAddress(address(text) if has_address else "", line("".join(facts.get("ended", ()))))
 
     return Probe(script, read)
+
+
+def application_password(book: Book) -> Secret:
+    """Return a password of ``mariadb_user``. During a rotation, PyMySQL can log in only with the old one."""
+    name = password_name(book.params, book.params.mariadb_user)
+    previous = book.cluster.previous_secret(name)
+    return previous[0] if previous else book.cluster.secret(name, book.params.mariadb_password)
 
 
 def address_of(book: Book, name: str, endpoint: str = "") -> str:

@@ -7,11 +7,10 @@ import threading
 from collections.abc import Callable, Mapping
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.secrets import password
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import published_endpoints
 from swarmbook.components.galera.members import consul_name, endpoint_name, endpoint_service, member_name, service_name
-from swarmbook.components.galera.sql import container_address_probe
+from swarmbook.components.galera.sql import application_password, container_address_probe
 from swarmbook.components.workload.consul_route import ConsulConnector
 from swarmbook.model.node import Endpoint
 from swarmbook.net.sql import Content, Recording
@@ -34,10 +33,7 @@ def login_of(book: Book) -> Login:
             seen="both empty",
             next="set both, then: swarmbook run PARAMS --from 07",
         )
-    name = f"{params.mariadb_cluster_name}-password"
-    return Login(
-        params.mariadb_user, book.cluster.secret(name, params.mariadb_password, password), params.mariadb_database
-    )
+    return Login(params.mariadb_user, application_password(book), params.mariadb_database)
 
 
 class DirectConnector:
