@@ -1,6 +1,6 @@
-"""Compare this checkout with a released commit: a repeat run, write-only throughput, a replay and a backup.
+"""Compare this checkout with a released commit: commands, write-only throughput, a replay and a backup.
 
-Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only run writes replay backup]
+Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only commands run writes replay backup]
 
 Each side builds its own lab of three nodes. Both labs keep running, and the measurements alternate between them.
 The replay time is the time of `restore --only` to the last commit, minus that of the same restore without a target.
@@ -32,7 +32,7 @@ _PARAMS = {
     "mariadb_sizing": "auto",
     "mariadb_password_plugin": "mysql_native_password",
 }
-_PARTS = ("run", "writes", "replay", "backup")
+_PARTS = ("commands", "run", "writes", "replay", "backup")
 
 
 def _update_params(lab: Lab, **changes: object) -> None:
@@ -50,6 +50,11 @@ def _build(lab: Lab) -> None:
 def _measure_writes(lab: Lab) -> float:
     output = sysbench(lab.home, _ROWS, "run", "--threads=8", "--time=10", workload="oltp_write_only")
     return parse_transaction_rate(output)
+
+
+def _measure_readme_example(lab: Lab) -> float:
+    example = (ROOT / "README.md").read_text("utf-8").partition("```python\n")[2].partition("```")[0]
+    return lab.python(example.replace("params/lab.yaml", str(lab.params)))
 
 
 def _measure_backup(lab: Lab) -> float:
@@ -83,7 +88,7 @@ def _compare(title: str, labs: Sequence[Lab], repeat: int, measure: Callable[[La
         for lab in reversed(labs) if turn % 2 else labs:
             values[lab].append(measure(lab))
     current, released = (statistics.median(values[lab]) for lab in labs)
-    cells = [f"{statistics.median(series):.1f} ({min(series):.1f} to {max(series):.1f})" for series in values.values()]
+    cells = [f"{statistics.median(series):.2f} ({min(series):.2f} to {max(series):.2f})" for series in values.values()]
     return [title, *cells, f"{current / released:.2f}"]
 
 
@@ -102,6 +107,13 @@ def main() -> None:
         labs = [stack.enter_context(new_lab(3, folder)) for folder in (ROOT, source)]
         for lab in labs:
             _build(lab)
+        if "commands" in options.only:
+            commands: dict[str, Callable[[Lab], float]] = {
+                "sql": lambda lab: lab.command("sql", "SELECT 1"),
+                "status": lambda lab: lab.command("status"),
+                "the README's Python": _measure_readme_example,
+            }
+            rows += [_compare(f"{name}, seconds", labs, 3 * options.repeat, run) for name, run in commands.items()]
         if "run" in options.only:
             rows.append(_compare("repeat run, seconds", labs, 2 * options.repeat, Lab.run))
         if "writes" in options.only:

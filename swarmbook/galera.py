@@ -49,7 +49,9 @@ def members(book: Book) -> Rows:
     """
     params = book.params
     rows = []
-    for name, member in ask_nodes(book, lambda node: member_probe(params, node), params.members()).items():
+    for name, member in ask_nodes(
+        book, lambda node: member_probe(params, node, transfer=False), params.members()
+    ).items():
         row: dict[str, object] = {"node": name, "member": member_name(params, name), "cluster_status": "unknown"}
         row["state"] = member if isinstance(member, str) else member.state
         if not isinstance(member, str) and member.wsrep:

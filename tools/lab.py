@@ -111,6 +111,13 @@ class Lab:
             Failed: The exit code was not 0.
         """
         program = Path(sys.executable).with_name("swarmbook")
+        return self._execute(f"swarmbook {verb}", [str(program), verb, str(self.params), *options])
+
+    def python(self, code: str) -> float:
+        """Like :meth:`command`, for a Python program."""
+        return self._execute("python", [sys.executable, "-c", code])
+
+    def _execute(self, title: str, command: Sequence[str]) -> float:
         environment = {key: value for key, value in os.environ.items() if not key.startswith("SWARMBOOK_")}
         environment["PYTHONPATH"] = str(self._source)
         log = self.home / "output.txt"
@@ -120,7 +127,7 @@ class Lab:
             # Start the child in a new session, so that it receives only the forwarded signal and not the terminal's
             # Ctrl-C.
             child = subprocess.Popen(
-                [str(program), verb, str(self.params), *options],
+                command,
                 cwd=self.home,
                 env={**environment, "SWARMBOOK_HOME": str(self.home), calls.CALL_LOG_VARIABLE: str(self.calls)},
                 stdin=subprocess.DEVNULL,
@@ -140,7 +147,7 @@ class Lab:
                         child.wait()
                 raise
         if code:
-            raise Failed(f"swarmbook {verb} ({self.nodes} nodes)", code, log.read_text("utf-8", "replace"))
+            raise Failed(f"{title} ({self.nodes} nodes)", code, log.read_text("utf-8", "replace"))
         return time.monotonic() - began
 
     def run(self) -> float:

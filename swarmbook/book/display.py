@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 from typing import Any
 
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.render.drawing import as_image
+from swarmbook.render.widgets import running_shell
 
 _WIDGET_HINT = "This form needs a running kernel. If you have reopened the notebook, run its cells again."
 
@@ -19,16 +19,14 @@ def show_picture(svg: str, words: str) -> None:
 
 def display(value: Any, **options: bool) -> None:
     """Show an object with IPython's ``display``. Outside IPython, do nothing."""
-    with contextlib.suppress(ImportError):
-        from IPython import get_ipython
-        from IPython.display import display as show
+    if running_shell() is None:
+        return
+    from IPython.display import display as show
 
-        if get_ipython() is None:
-            return
-        # A widget lives in its kernel. In a reopened notebook, JupyterLab shows "model not found" in its place.
-        if hasattr(value, "model_id"):
-            show({"text/html": tag("small", _WIDGET_HINT), "text/plain": _WIDGET_HINT}, raw=True)
-        show(value, **options)
+    # A widget lives in its kernel. In a reopened notebook, JupyterLab shows "model not found" in its place.
+    if hasattr(value, "model_id"):
+        show({"text/html": tag("small", _WIDGET_HINT), "text/plain": _WIDGET_HINT}, raw=True)
+    show(value, **options)
 
 
 class LivePicture:
@@ -39,14 +37,12 @@ class LivePicture:
 
     def show(self, svg: str, words: str) -> None:
         """Replace the picture. ``words`` is the plain-text fallback."""
-        with contextlib.suppress(ImportError):
-            from IPython import get_ipython
-            from IPython.display import display as show
+        if running_shell() is None:
+            return
+        from IPython.display import display as show
 
-            if get_ipython() is None:
-                return
-            data = {"text/html": as_image(mask(svg)), "text/plain": mask(words)}
-            if self._handle is None:
-                self._handle = show(data, raw=True, display_id=True)
-            else:
-                self._handle.update(data, raw=True)
+        data = {"text/html": as_image(mask(svg)), "text/plain": mask(words)}
+        if self._handle is None:
+            self._handle = show(data, raw=True, display_id=True)
+        else:
+            self._handle.update(data, raw=True)

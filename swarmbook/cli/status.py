@@ -67,7 +67,7 @@ def status(params: Params, as_json: bool) -> None:
             table.to_text(terminal_width()),
             f"Certificates expire in: {certificates.summary(book.cluster)}",
             restorable_summary(book),
-            problem or f"How to connect:\n{connection_instructions(book)}",
+            problem or f"How to connect:\n{connection_instructions(book, rows)}",
         ]
         say("\n\n".join(filter(None, sections)))
     book.close()

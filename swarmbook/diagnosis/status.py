@@ -13,6 +13,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import endpoint_addresses
 from swarmbook.components.galera.agents import AgentStatus, agent_status_probe
 from swarmbook.components.galera.lost_names import nodes_lacking_names, repair_command
+from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.diagnosis.endpoint import endpoint_lines, is_endpoint_deployed, role_of
 from swarmbook.model.checks import Table
@@ -168,7 +169,7 @@ def status(book: Book) -> list[NodeStatus]:
             row = host.ask(node_status_probe(host.name), quiet=True)
             if host.name not in members:
                 return replace(row, galera=GaleraState.NOT_WANTED)
-            row = _with_member(row, host.ask(member_probe(book.params, host.name), quiet=True))
+            row = _with_member(row, host.ask(member_probe(book.params, host.name, transfer=False), quiet=True))
             agent_status = host.ask(agent_status_probe(book.params, host.name), quiet=True)
             if agent_status is None and row.serves:
                 # Ask again with a longer timeout, because the node may only be busy.
@@ -273,8 +274,12 @@ def tunnel_command(cluster: Cluster, node: Node, ports: Iterable[int]) -> str:
     return f"ssh -F {shell_quoted(cluster.ssh_config)} -N {forwards} {node.name}"
 
 
-def connection_instructions(book: Book) -> str:
-    """Return the commands with which an operator can reach the cluster's services."""
+def connection_instructions(book: Book, rows: Iterable[NodeStatus] = ()) -> str:
+    """Return the commands with which an operator can reach the cluster's services.
+
+    Args:
+        rows: The current status, if it is known. It saves asking the members for the writer.
+    """
     params = book.params
     folder = book.cluster.folder
     node = min(book.cluster.nodes, key=lambda node: not book.ready([node.name]))
@@ -319,6 +324,7 @@ def connection_instructions(book: Book) -> str:
             )
     if is_endpoint_deployed(book.cluster, params):
         with contextlib.suppress(SwarmbookError):  # the endpoint was removed, or cannot be queried now
-            lines += endpoint_lines(*endpoint_addresses(book))
+            writers = [member_name(params, row.node) for row in rows if row.writer_role == "writer"]
+            lines += endpoint_lines(*endpoint_addresses(book, writer=writers[0] if len(writers) == 1 else ""))
     lines.append(f"  a node    swarmbook ssh {node.name}")
     return "\n".join(lines)

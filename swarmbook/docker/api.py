@@ -12,7 +12,7 @@ import hashlib
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 from swarmbook.base.calls import CallKind, log_call
@@ -28,9 +28,10 @@ from swarmbook.model.command import UNKNOWN_EXIT, Excerpt, Via
 from swarmbook.model.node import Endpoint
 from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
-from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.ssh.probe import number, understood
-from swarmbook.state.pki import Leaf
+
+if TYPE_CHECKING:
+    from swarmbook.state.pki import Leaf
 
 __all__ = ["Engine", "Info", "JoinTokens", "Service", "SwarmNode", "Task", "connect", "local_engine"]
 
@@ -321,6 +322,8 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
     """
     import docker
     import docker.tls
+
+    from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 
     try:
         # Without a TLS configuration, docker-py accepts any certificate.

@@ -7,9 +7,10 @@ byte could therefore block the caller forever.
 from __future__ import annotations
 
 import time
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-import requests
+if TYPE_CHECKING:
+    import requests
 
 #: The maximum response size in bytes. The largest legitimate response lists 100 nodes with their services, and is less
 #: than a tenth of this size.
@@ -29,6 +30,7 @@ def limit_responses(
         most: The maximum size of a response in bytes, after decompression.
         whole_s: The maximum time from its first byte to its last.
     """
+    import requests
 
     def read(response: requests.Response, **options: Any) -> None:
         if options.get("stream"):

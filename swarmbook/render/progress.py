@@ -14,7 +14,7 @@ from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import truncate
 from swarmbook.model.rundir import RunFolder
-from swarmbook.render.widgets import is_interactive_kernel
+from swarmbook.render.widgets import is_interactive_kernel, running_shell
 
 _MAX_LENGTH = 150
 
@@ -46,12 +46,9 @@ class Progress:
             if text == self._shown:
                 return
             self._shown = text
-            with contextlib.suppress(ImportError):
-                from IPython import get_ipython
+            if running_shell() is not None:
                 from IPython.display import display
 
-                if get_ipython() is None:
-                    return
                 data = {"text/plain": mask(sanitize_text(text))}
                 if self._handle is None:
                     self._handle = display(data, raw=True, display_id=True)

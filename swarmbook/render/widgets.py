@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -18,11 +19,13 @@ def is_interactive_kernel() -> bool:
     """
     if RunFolder.of_this_process() is not None:
         return False
-    try:
-        from IPython import get_ipython
-    except ImportError:
-        return False
-    return hasattr(get_ipython(), "kernel")
+    return hasattr(running_shell(), "kernel")
+
+
+def running_shell() -> Any:
+    """Return the IPython shell that runs this code, or None. A script does not pay for importing IPython."""
+    ipython = sys.modules.get("IPython")
+    return ipython.get_ipython() if ipython else None
 
 
 def confirm_box(word: str, things: Sequence[str], on_confirm: Callable[[], None]) -> Any:

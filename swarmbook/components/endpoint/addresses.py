@@ -85,9 +85,9 @@ def current_writer(book: Book) -> str:
     return member_name(book.params, node) if node else ""
 
 
-def endpoint_addresses(book: Book) -> tuple[str, Mapping[str, Address]]:
-    """Return the current writer, as :func:`current_writer` does, and the connection details of each role."""
-    return current_writer(book), {role: _address_for(book, role) for role in ROLES}
+def endpoint_addresses(book: Book, *, writer: str = "") -> tuple[str, Mapping[str, Address]]:
+    """Return the writer, by default from :func:`current_writer`, and the connection details of each role."""
+    return writer or current_writer(book), {role: _address_for(book, role) for role in ROLES}
 
 
 def published_endpoints(book: Book, role: str) -> Mapping[str, Endpoint]:

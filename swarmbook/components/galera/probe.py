@@ -191,18 +191,22 @@ c=${running%% *}
 [ -n "$c" ] || { { @!{holder}; } | as port; exit 0; }
 echo "$running" | sed 's/.*(\\(.*\\))$/\\1/' | as running
 docker exec "$c" galera-status 2>/dev/null | as wsrep
-docker logs --timestamps "$c" 2>&1 | head -n 800 | grep -E @{milestones} | cut -c1-180 | as log
+@!{log}
 [ ! -e "$d/bootstrap.used" ] || [ -e "$d/bootstrapped" ] || docker exec "$c" galera-script 2>/dev/null | as script
 """
+_LOG_SCRIPT = 'docker logs --timestamps "$c" 2>&1 | head -n 800 | grep -E @{milestones} | cut -c1-180 | as log'
 
 
-def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "", port: bool = True) -> Probe[Member]:
+def member_probe(
+    params: Params, node: str, *, image: bool = True, spec: str = "", port: bool = True, transfer: bool = True
+) -> Probe[Member]:
     """Build a probe for the state of the member on a node.
 
     Args:
         image: Whether the node has the image. Copied to the result.
         spec: The specification hash on its service. Copied to the result.
         port: Whether to check for another process on the published port.
+        transfer: Whether to read the last state transfer from its log.
     """
     service = service_name(params, node)
     script = sh(
@@ -212,7 +216,7 @@ def member_probe(params: Params, node: str, *, image: bool = True, spec: str = "
         # Check the port only on request, because not every phase declares the parameter mariadb_port. The parameter is
         # 0 if the port is not published.
         holder=port_owner_script(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
-        milestones=_STARTUP_LOG_PATTERN,
+        log=sh(_LOG_SCRIPT, milestones=_STARTUP_LOG_PATTERN) if transfer else sh("true"),
     )
     return Probe(script, lambda facts: read_member(facts, image=image, spec=spec), shown={"wsrep": ""})
 
