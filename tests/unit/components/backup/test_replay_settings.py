@@ -1,0 +1,58 @@
+"""A real replication thread uses the settings in a member's SET STATEMENT clause."""
+
+import re
+from importlib.resources import files
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from swarmbook.components.backup.binlog import MAGIC
+from swarmbook.components.backup.replay_events import adapt_for_replay
+from swarmbook.components.backup.replay_settings import SETTINGS, add_setting_events
+from tests.unit.mariadb import standalone_server
+
+from .test_replay_events import replayed
+
+ADD = "ALTER TABLE t ADD {} VARCHAR(99) DEFAULT (CONCAT(ROUND(id / 7, 12), '/', WEEK(day)))"
+SCRIPT = f"""CREATE DATABASE app; USE app;
+CREATE TABLE t (id INT PRIMARY KEY, day DATE); INSERT INTO t VALUES (1, '2021-01-01');
+SET STATEMENT default_regex_flags='DOTALL,UNGREEDY', default_week_format=3, div_precision_increment=20, old_mode=0 FOR {ADD.format("a")};
+{ADD.format("b")} COMMENT 'SET STATEMENT default_week_format=3 FOR ';
+set statement lock_wait_timeout = 9, default_week_format = 2 , default_week_format=2 FOR {ADD.format("c")};
+SET STATEMENT innodb_ft_user_stopword_table=NULL, default_week_format=3 FOR {ADD.format("d")}"""
+QUERY = "SELECT a, b, c, d FROM app.t"
+
+
+@pytest.fixture(scope="module", params=["--binlog-checksum=NONE", "--binlog-checksum=CRC32"])
+def log(request, tmp_path_factory):
+    """Return the events of a log, its last GTID and the values that its statements have computed."""
+    folder = tmp_path_factory.mktemp("logs")
+    with standalone_server(f"--log-bin={folder}/log", "--binlog-format=ROW", "--server-id=7", request.param) as source:
+        source.client(SCRIPT)
+        gtid = source.client("SELECT @@gtid_binlog_pos; FLUSH BINARY LOGS")
+        values = source.client(QUERY).split()
+    return (folder / "log.000001").read_bytes().removeprefix(MAGIC), gtid, values
+
+
+@pytest.mark.slow
+def test_each_statement_computes_the_values_that_it_computed_on_the_source(log, tmp_path_factory):
+    events, gtid, values = log
+    assert len(set(values)) == 4
+    assert replayed(tmp_path_factory.mktemp("plain"), events, gtid, QUERY)[1] == [values[1]] * 4
+    changed = b"".join(adapt_for_replay(add_setting_events([events])))
+    report, actual = replayed(tmp_path_factory.mktemp("changed"), changed, gtid, QUERY)
+    assert f"Reached: {gtid}\n" in report and actual == values
+
+
+@pytest.mark.slow
+@given(size=st.integers(1, 3000))
+def test_the_result_does_not_depend_on_the_chunks(log, size):
+    events = log[0]
+    chunks = (events[start : start + size] for start in range(0, len(events), size))
+    assert b"".join(add_setting_events(chunks)) == b"".join(add_setting_events([events])) != events
+
+
+def test_the_settings_are_those_that_a_member_logs():
+    source = (files("swarmbook.images") / "galera" / "ddl_settings.h").read_text()
+    assert tuple(re.findall(r'^  \{"(\w+)", [A-Z]+, ', source, re.MULTILINE)) == SETTINGS
