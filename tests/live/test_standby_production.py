@@ -117,6 +117,15 @@ def test_the_manual_sets_up_a_standby_with_scheduled_backups_on_both_clusters(pa
     assert_schedulers_work(pair)
 
 
+def test_a_standby_computes_a_new_column_with_the_sources_settings(pair):
+    change = "ALTER TABLE weeks ADD week INT DEFAULT (WEEK(day))"
+    table = "CREATE TABLE weeks (day DATE PRIMARY KEY); INSERT INTO weeks VALUES ('2021-01-01')"
+    pair.first.book("sql", f"{table}; SET default_week_format = 3; {change}").expect(0)
+    for lab in (pair.first, pair.second):
+        until(lambda lab=lab: lab.book("sql", "--root", "SELECT week FROM app.weeks").code == 0, pause=1)
+        assert lab.book("sql", "--root", "SELECT week FROM app.weeks").out.split() == ["week", "53"]
+
+
 def kill_switchover_after_the_fence(pair: LabPair) -> None:
     """Kill the command and its kernel, as a failure of the control host would."""
     far = pair.second

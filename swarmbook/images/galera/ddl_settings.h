@@ -24,7 +24,7 @@ typedef struct
 /* KEYWORDS is one or more of a variable's allowed values. */
 typedef enum { INTEGER, KEYWORDS, TEXT } value_kind;
 
-/* A server that lacks one of these variables skips it. */
+/* A server that lacks one of these variables skips it. The names are also in swarmbook/components/backup/replay_settings.py. */
 static const struct { const char *name; value_kind kind; const char *stock_value; } replicated_settings[] = {
   /* These change the definition, or decide whether the statement fails. */
   {"alter_algorithm", KEYWORDS, "DEFAULT"},

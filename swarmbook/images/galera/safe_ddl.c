@@ -21,6 +21,7 @@
 #include "ddl_corrections.h"
 #include "ddl_grants.h"
 #include "ddl_refusals.h"
+#include "replica_settings.h"
 #include "reprepare.h"
 #include "row_settings.h"
 #include "table_cache.h"
@@ -98,6 +99,8 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   *position = (wsrep_position) {.seqno = -1};
   if (!take_turn(c.thd)) return WSREP_TRX_FAIL;
   if ((refusal = examine(&c, events, count))) status = refuse(refusal);
+  else if (builds_table(&c.replicated) && !apply_settings_in_replica(c.thd))
+    status = refuse("the replication thread cannot apply this statement's settings");
   else if (!(corrected = correct_events(&c)).start) status = refuse("safe_ddl is out of memory");
   else
   {
