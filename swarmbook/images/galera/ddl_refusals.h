@@ -67,7 +67,7 @@ static const char *find_refusal(const change *c)
   /* The server rewrites such a statement in UTF-8 when it removes the temporary tables. */
   int drops_misread_name = is_statement(s, "DROP", "TABLE") && !sends_utf8(c->thd) && !is_ascii(c->event.text);
   if (meets_invalid_key(c))
-    return "a foreign key of this table does not fit its parent. Use ALTER TABLE ... DROP FOREIGN KEY first";
+    return "a foreign key of this or a related table does not fit its parent's type or index. Use ALTER TABLE ... DROP FOREIGN KEY first";
   if (is_empty(s->object)) return NULL;
   if (thd_tx_is_read_only(c->thd)) return "they ignore that this session is read-only. Use SET SESSION TRANSACTION READ WRITE first";
   if (is(s->verb, "RENAME") && has_temporary_table(c, 2)) return "they lack this temporary table. Use ALTER TABLE ... RENAME TO";

@@ -42,7 +42,7 @@ static const char invalid_key_query[] =
   " END FOR;"
   " END";
 
-/* A key whose parent is missing is not invalid: every member treats it alike. */
+/* A key whose parent is missing is not invalid. Every member treats it alike, because its agent has loaded the child. */
 static int has_invalid_key(const table_name *table, int also_as_parent)
 {
   question asked = {.error = 0};
@@ -53,6 +53,19 @@ static int has_invalid_key(const table_name *table, int also_as_parent)
   return asked.error == ER_SIGNAL_EXCEPTION;
 }
 
+/* Tells whether every clause of an ALTER TABLE statement drops a foreign key or a constraint. */
+static int only_drops_keys(const query *q, const statement *s)
+{
+  token t = find_outer(q, s->object, "DROP");
+  if (is_empty(t) || find_outer(q, s->object, ",").start < t.start) return 0;
+  while (is(t, "DROP") && IS_ANY(after(q, t), "FOREIGN", "CONSTRAINT"))
+  {
+    if (is_empty(t = find_outer(q, t, ","))) return 1;
+    t = after(q, t);
+  }
+  return 0;
+}
+
 /* With foreign_key_checks = 0, the statements that can repair the key still run, as when a dump replaces one table after another. */
 static int meets_invalid_key(const change *c)
 {
@@ -60,20 +73,19 @@ static int meets_invalid_key(const change *c)
   const statement *s = &c->replicated;
   int alters = is_statement(s, "ALTER", "TABLE");
   int renames = is(s->verb, "RENAME") || (alters && has_token(q, s->object, "RENAME"));
-  int drops_key = alters && has_token(q, s->object, "DROP") && (has_token(q, s->object, "FOREIGN") || has_token(q, s->object, "CONSTRAINT"));
+  int has_checks = !thd_test_options(c->thd, OPTION_NO_FOREIGN_KEY_CHECKS);
   int is_new_table = is_statement(s, "CREATE", "TABLE") && !is(after(q, s->verb), "OR");
-  if (is_new_table || (drops_key && !renames)) return 0;
-  if (!IS_ANY(s->object, "TABLE", "TABLES", "INDEX") && !is(s->verb, "TRUNCATE")) return 0;
-  if (renames || !thd_test_options(c->thd, OPTION_NO_FOREIGN_KEY_CHECKS))
-  {
-    for (size_t i = 0; i < c->key_count; i++)
-    {
-      table_name table = table_of_key(c, i);
-      if (has_invalid_key(&table, 1)) return 1;
-    }
-    return 0;
-  }
   /* A copy of the child would no longer enforce the key, until the member restarts. */
-  table_name altered = table_of_key(c, 0);
-  return (alters || is(s->object, "INDEX")) && has_invalid_key(&altered, 0);
+  int can_copy = alters || is(s->object, "INDEX");
+  /* The other keys of a statement that names one table are its parents. */
+  int names_several = IS_ANY(s->verb, "RENAME", "OPTIMIZE", "REPAIR") || (is(s->verb, "DROP") && !is(s->object, "INDEX"));
+  size_t count = names_several ? c->key_count : 1 + (alters && renames);
+  if (!IS_ANY(s->object, "TABLE", "TABLES", "INDEX") && !is(s->verb, "TRUNCATE")) return 0;
+  if (is_new_table || (alters && only_drops_keys(q, s)) || !(renames || has_checks || can_copy)) return 0;
+  for (size_t i = 0; i < count; i++)
+  {
+    table_name table = table_of_key(c, i);
+    if (has_invalid_key(&table, renames || has_checks)) return 1;
+  }
+  return 0;
 }
