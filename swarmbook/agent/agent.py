@@ -331,7 +331,7 @@ def main() -> None:
         threading.Thread(target=task.run, daemon=True).start()
     outages = agent.publisher.peer_outages
     threading.Thread(target=outages.run, args=(lambda: agent.writer_tasks.peers,), daemon=True).start()
-    lookup = (os.environ["GALERA_PEERS"], os.environ["GALERA_SUBNET"], lambda: outages.serving)
+    lookup = (os.environ["GALERA_PEERS"], os.environ["GALERA_SUBNET"], lambda: outages.synced)
     threading.Thread(target=agent.publisher.lost_names.run, args=lookup, daemon=True).start()
     threading.Thread(target=agent.publisher.http.serve, args=(listener,), daemon=True).start()
     agent.run()

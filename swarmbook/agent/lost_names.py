@@ -29,7 +29,8 @@ class LostNames:
             self.update(serving(), peers.resolve(name, subnet))
 
     def update(self, serving: Mapping[str, str], resolved: Collection[str]) -> None:
-        """Record one lookup. ``serving`` has the address of each other member that serves."""
-        missing = [member for member, address in serving.items() if address not in resolved]
+        """Record one lookup. ``serving`` has the address of each other member that is Synced."""
+        # An empty result is a failed lookup, which restarting the other members would not repair.
+        missing = [member for member, address in serving.items() if resolved and address not in resolved]
         self._misses = {member: self._misses.get(member, 0) + 1 for member in missing}
         self.members = sorted(member for member, count in self._misses.items() if count >= _LOOKUPS_BEFORE_REPORT)

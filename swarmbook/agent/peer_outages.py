@@ -20,7 +20,7 @@ _METRIC = "swarmbook_member_peer_down_seconds"
 class PeerOutages:
     """Tracks the members that this agent has seen serving.
 
-    Any thread may use ``metrics``, ``progress``, ``schemas`` and ``serving``.
+    Any thread may use ``metrics``, ``progress``, ``schemas`` and ``synced``.
     """
 
     def __init__(self) -> None:
@@ -28,7 +28,7 @@ class PeerOutages:
         self._down_s: Mapping[str, float] = {}
         self.progress: Sequence[Progress] = ()
         self.schemas: Mapping[str, Mapping[str, Any]] = {}
-        self.serving: Mapping[str, str] = {}  # the addresses, by member
+        self.synced: Mapping[str, str] = {}  # the addresses, by member
 
     def run(self, addresses: Callable[[], Iterable[str]]) -> None:
         """Query the other members for as long as the process lives."""
@@ -42,8 +42,9 @@ class PeerOutages:
 
     def update(self, reports: Iterable[Report], now: float) -> None:
         """Record which members serve at the time ``now``. A donor does, but a member that is catching up does not."""
-        primary = (report for report in reports if report.state is State.PRIMARY)
-        self.serving = serving = {report.name: report.address for report in primary if report.synced or report.donor}
+        primary = [report for report in reports if report.state is State.PRIMARY]
+        serving = {report.name for report in primary if report.synced or report.donor}
+        self.synced = {report.name: report.address for report in primary if report.synced}
         self._down_since = {name: self._down_since.get(name, now) for name in self._down_s if name not in serving}
         self._down_s = {name: now - self._down_since.get(name, now) for name in {*self._down_s, *serving}}
 

@@ -479,7 +479,7 @@ name-lost:
   means: A member serves, but for at least 30 seconds its name has not resolved on another member's node. Docker 29.0 to 29.7 can cause this. Prometheus may report the member as down, and a member that starts may not find it.
   fix: |
     On a manager, run `docker service update --force SERVICE` with the service that `swarmbook status PARAMS` names. This restarts the member, so wait until it is Synced before you restart another member.
-    Until then, a running endpoint keeps the member, and closes its sessions once after two minutes. An endpoint that starts later cannot find the member.
+    Until then, a running endpoint keeps the member, and closes its sessions once after two minutes. An endpoint cannot find the member if it starts later, or if the member was unreachable at the end of those two minutes.
     The same command restores the names of any other service.
   test: tests/live/test_lost_names.py::test_a_lost_name_is_reported_and_the_endpoint_keeps_its_writer
 

@@ -31,7 +31,7 @@ def covered_files(folder: Path) -> Iterator[tuple[str, Path]]:
     """Yield each file and symlink in a run's folder with its name, except the manifest and its signatures."""
     depth = len(folder.parts)
     entries = (
-        ("/".join(path.parts[depth:]), path) for path in folder.rglob("*") if not path.is_dir() or path.is_symlink()
+        ("/".join(path.parts[depth:]), path) for path in folder.rglob("*") if path.is_symlink() or not path.is_dir()
     )
     return iter(sorted((name, path) for name, path in entries if name not in (FILE, SIGNATURE, envelope.FILE)))
 

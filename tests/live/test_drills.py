@@ -24,6 +24,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return make_lab(
         ["d1", "d2", "d3"],
         with_endpoint=True,
+        mariadb_port=3306,
         endpoint_writer_port=3307,
         endpoint_reader_port=3308,
         mariadb_binlog_days=1,

@@ -1,28 +1,35 @@
 -- Keeps a member whose agent responds, although Docker's DNS has lost its name. HAProxy releases the server slot of such
--- a member. Its address then moves to a slot named kept, until the name returns or the agent stops responding.
-local step_ms, silent_ms = 1000, 120000
+-- a member. Its address then moves to a slot named kept, until the name returns or the agent is unresponsive for long.
+local step_ms, unresponsive_ms = 1000, 120000
+-- A member that has stopped was unresponsive for most of the two minutes for which HAProxy held its slot.
+local recent_ms = 30000
 
 local function responds(server)
     return (server:get_stats().check_status or ""):find("L7") ~= nil
 end
 
+-- Returns for how long a slot's agent has not responded.
+local function silence_of(server, before_ms)
+    return responds(server) and 0 or (before_ms or 0) + step_ms
+end
+
 core.register_task(function()
     local servers = core.backends["members"].servers
-    local responded = {}  -- by address in DNS, at the previous step
-    local kept = {}  -- by slot: the address, and for how long it has not responded
+    local was_in_dns = {}  -- the silence of each address in DNS, at the previous step
+    local kept = {}  -- by slot: the address and its silence
     while true do
         local in_dns, is_kept, free = {}, {}, {}
         for name, server in pairs(servers) do
             local address = name:sub(1, 6) == "member" and server:get_addr():match("^([%d.]+):")
             if address and server:get_stats().status:sub(1, 5) ~= "MAINT" then
-                in_dns[address] = responds(server)
+                in_dns[address] = silence_of(server, was_in_dns[address])
             end
         end
         for name, server in pairs(servers) do
             local slot = kept[name]
             if slot then
-                slot.silent_ms = responds(server) and 0 or slot.silent_ms + step_ms
-                if in_dns[slot.address] ~= nil or slot.silent_ms >= silent_ms then
+                slot.silence_ms = silence_of(server, slot.silence_ms)
+                if in_dns[slot.address] or slot.silence_ms >= unresponsive_ms then
                     server:set_maint()
                     kept[name] = nil
                 else
@@ -32,16 +39,17 @@ core.register_task(function()
                 table.insert(free, name)
             end
         end
-        for address, did_respond in pairs(responded) do
-            local name = did_respond and in_dns[address] == nil and not is_kept[address] and table.remove(free)
+        for address, silence_ms in pairs(was_in_dns) do
+            local is_lost = silence_ms < recent_ms and not in_dns[address] and not is_kept[address]
+            local name = is_lost and table.remove(free)
             if name then
                 core.Warning("keeping " .. address .. ", which responds although it has left DNS")
                 servers[name]:set_addr(address)
                 servers[name]:set_ready()
-                kept[name] = { address = address, silent_ms = 0 }
+                kept[name] = { address = address, silence_ms = silence_ms }
             end
         end
-        responded = in_dns
+        was_in_dns = in_dns
         core.msleep(step_ms)
     end
 end)

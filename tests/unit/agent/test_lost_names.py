@@ -21,3 +21,10 @@ def test_a_member_that_stops_serving_is_no_longer_reported():
     assert lost.members == ["galera-b"]
     lost.update({"galera-a": "10.0.0.1"}, ["10.0.0.1"])
     assert lost.members == []
+
+
+def test_a_failed_lookup_reports_no_member():
+    lost = LostNames()
+    for _ in range(9):
+        lost.update(SERVING, [])
+    assert lost.members == []
