@@ -2,6 +2,8 @@
 
 A member logs these settings in a SET STATEMENT clause, which a replication thread ignores. Such a statement is therefore
 put between two more events, which set the variables for the session and reset them.
+
+A replication thread would also grant privileges on a new routine to its definer, which the members do not.
 """
 
 from __future__ import annotations
@@ -31,10 +33,19 @@ SETTINGS = (
 )
 _NAME = "|".join(SETTINGS).encode()
 _ASSIGNMENT = rb"(?:%s)=(?:\d+|NULL|'[\w,-]+'|_utf8mb3 0x[0-9a-f]+)" % _NAME
+_COMMENTS = rb"(?:\s|/\*(?![!M])(?:(?!\*/).)*\*/|(?:#|-- )[^\n]*\n)*"
 #: The member appends its assignments to those of the client, if there are any.
 _CLAUSE = re.compile(
-    rb"(?:\s|/\*.*?\*/|(?:#|-- )[^\n]*\n)*SET\s+STATEMENT\s(?:.*?, )??(%s(?:, %s)*) FOR\b" % (_ASSIGNMENT, _ASSIGNMENT),
+    _COMMENTS + rb"SET\s+STATEMENT\s(?:.*?, )??(%s(?:, %s)*) FOR\b" % (_ASSIGNMENT, _ASSIGNMENT),
     re.IGNORECASE | re.DOTALL,
+)
+#: This may also match the creation of another object, on which the setting has no effect.
+_NEW_ROUTINE = re.compile(
+    _COMMENTS + rb"(?:/\*M?!\d*\s*)?CREATE\b.*?\b(?:PROCEDURE|FUNCTION|PACKAGE)\b", re.IGNORECASE | re.DOTALL
+)
+_WITHOUT_AUTOMATIC_GRANTS = (
+    b"SET @grants = @@automatic_sp_privileges, GLOBAL automatic_sp_privileges = OFF",
+    b"SET GLOBAL automatic_sp_privileges = @grants",
 )
 _MAX_CLAUSE_BYTES = 4096
 
@@ -61,8 +72,11 @@ def _query_event(text: bytes, *, started: int, server: int, has_checksum: bool) 
 def _setting_statements(events: bytearray, start: int, end: int) -> tuple[bytes, bytes] | None:
     """Return the statements that set and reset the settings of a query event, or None if it has none."""
     database_size, status_size = _QUERY_HEADER.unpack_from(events, start + _HEADER.size)
-    text = start + _HEADER.size + _QUERY_HEADER.size + status_size + database_size + 1
-    clause = _CLAUSE.match(events[text : min(end, text + _MAX_CLAUSE_BYTES)])
+    text_start = start + _HEADER.size + _QUERY_HEADER.size + status_size + database_size + 1
+    text = events[text_start : min(end, text_start + _MAX_CLAUSE_BYTES)]
+    if _NEW_ROUTINE.match(text):
+        return _WITHOUT_AUTOMATIC_GRANTS
+    clause = _CLAUSE.match(text)
     if not clause:
         return None
     assignments = bytes(clause[1])

@@ -23,6 +23,7 @@
 #include "ddl_refusals.h"
 #include "replica_settings.h"
 #include "reprepare.h"
+#include "routine_grants.h"
 #include "row_settings.h"
 #include "table_cache.h"
 #include "table_maps.h"
@@ -114,6 +115,7 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
     return status;
   }
   suspend_table_cache();
+  suspend_automatic_grants(&c.replicated);
   if (c.effect != SAME_ROWS) record_if_uncompared(&c, position->seqno);
   /* The other members run the change now, so it must not fail here. The server denies a KILL only from this point on. */
   prevent_reprepare(c.thd);
@@ -144,6 +146,7 @@ static int end_schema_change(wsrep_provider *provider, uint64_t connection, cons
   /* A statement that has failed has changed no rows. */
   if (*marker && conditions && conditions->size) unlink(marker);
   *marker = 0;
+  resume_automatic_grants();
   resume_table_cache();
   status = galera.to_execute_end(provider, connection, vote_of(conditions));
   end_turn();

@@ -20,7 +20,12 @@ CREATE TABLE t (id INT PRIMARY KEY, day DATE); INSERT INTO t VALUES (1, '2021-01
 SET STATEMENT default_regex_flags='DOTALL,UNGREEDY', default_week_format=3, div_precision_increment=20, old_mode=0 FOR {ADD.format("a")};
 {ADD.format("b")} COMMENT 'SET STATEMENT default_week_format=3 FOR ';
 set statement lock_wait_timeout = 9, default_week_format = 2 , default_week_format=2 FOR {ADD.format("c")};
-SET STATEMENT innodb_ft_user_stopword_table=NULL, default_week_format=3 FOR {ADD.format("d")}"""
+SET STATEMENT innodb_ft_user_stopword_table=NULL, default_week_format=3 FOR {ADD.format("d")};
+CREATE USER owner, caller;
+CREATE DEFINER=owner PROCEDURE kept() DO 1;
+CREATE DEFINER=owner FUNCTION dropped() RETURNS INT NO SQL RETURN 1;
+GRANT EXECUTE ON PROCEDURE kept TO caller; GRANT EXECUTE ON FUNCTION dropped TO caller;
+DROP FUNCTION dropped"""
 QUERY = "SELECT a, b, c, d FROM app.t"
 
 
@@ -43,6 +48,15 @@ def test_each_statement_computes_the_values_that_it_computed_on_the_source(log, 
     changed = b"".join(adapt_for_replay(add_setting_events([events])))
     report, actual = replayed(tmp_path_factory.mktemp("changed"), changed, gtid, QUERY)
     assert f"Reached: {gtid}\n" in report and actual == values
+
+
+@pytest.mark.slow
+def test_a_routines_definer_gets_no_privileges_and_a_drop_still_revokes_them(log, tmp_path_factory):
+    events, gtid, _ = log
+    query = "SELECT CONCAT(User, '/', Routine_name) FROM mysql.procs_priv ORDER BY 1"
+    assert replayed(tmp_path_factory.mktemp("plain"), events, gtid, query)[1] == ["caller/kept", "owner/kept"]
+    changed = b"".join(add_setting_events([events]))
+    assert replayed(tmp_path_factory.mktemp("changed"), changed, gtid, query)[1] == ["caller/kept"]
 
 
 @pytest.mark.slow
