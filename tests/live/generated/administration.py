@@ -57,6 +57,8 @@ def administer(server, rng, count):
 
 def read_accounts(server):
     """Return the definition and the grants of each generated account and role, and the foreign servers."""
+    # SHOW GRANTS can lack a role that the tables hold, until the server reads them again, as a restored server has.
+    server.rows("FLUSH LOCAL PRIVILEGES")
     accounts = {"servers": server.rows("SELECT Server_name, Username FROM mysql.servers")}
     for user, host, is_role in server.rows("SELECT User, Host, is_role FROM mysql.user WHERE User LIKE 'gen%'"):
         name = f"`{user}`" if is_role == "Y" else f"`{user}`@`{host}`"
