@@ -60,7 +60,7 @@ def test_a_lost_name_is_reported_and_the_endpoint_keeps_its_writer(cluster):
 
     repair = f"docker service update --force galera_{lost}"
     until(lambda: repair in cluster.book("status").output, pause=5)
-    cluster.book("status").expect(1)
+    cluster.book("status").expect(1, "swarmbook explain name-lost")
     assert "name-lost" in cluster.book("verify", "--only", "08").expect(1).output
 
     for node in others:
