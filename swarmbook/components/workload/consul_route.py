@@ -35,7 +35,7 @@ def resolve(host: Host, name: str) -> list[str]:
         response = stream.read(int.from_bytes(stream.read(2), "big"))
     answers = int.from_bytes(response[6:8], "big")
     # Each record has a TTL of four bytes, and then the length of its address.
-    addresses = re.findall(_A_RECORD + rb"....\0\4(....)", response[len(query) :], re.DOTALL)
+    addresses = re.findall(_A_RECORD + rb"....\x00\x04(....)", response[len(query) :], re.DOTALL)
     return [socket.inet_ntoa(address) for address in addresses[:answers]]
 
 
