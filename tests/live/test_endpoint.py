@@ -242,7 +242,7 @@ def test_a_full_run_deploys_the_endpoint(lab: Lab) -> None:
     assert found["writer"].pop("member") == f"galera-{writer(lab)}"
     assert set(found) == {"writer", "reader"}
     assert {key for endpoint in found.values() for key in endpoint} == {
-        "host", "port", "network", "others", "user", "database", "ca", "password_file",
+        "host", "port", "network", "others", "user", "database", "ca", "password_file", "consul",
     }  # fmt: skip
     endpoint = found["writer"]
     context = ssl.create_default_context(cafile=endpoint["ca"])

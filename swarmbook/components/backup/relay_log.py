@@ -11,7 +11,6 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.text import shell_quoted
 from swarmbook.components.backup.binlog import MAGIC, InvalidStream, Reader, StreamContents
 from swarmbook.components.backup.replay_events import adapt_for_replay
-from swarmbook.components.backup.replay_settings import add_setting_events
 from swarmbook.components.backup.restic import SEGMENT_FILE, Restic
 from swarmbook.model.archive import Segment
 from swarmbook.model.gtids import gtids_ahead_of
@@ -79,7 +78,7 @@ class RelayLog:
             UsageError: A segment does not continue the preceding transactions.
         """
         yield MAGIC
-        yield from adapt_for_replay(add_setting_events(self._events()))
+        yield from adapt_for_replay(self._events())
 
     def _events(self) -> Iterator[bytes]:
         plan = self._plan

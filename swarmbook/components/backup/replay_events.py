@@ -5,6 +5,8 @@ the key depends on the order in which a server has opened the tables. Updates an
 log does not hold the rows that they change through cascades.
 
 Statements that name no invoker run as root. Before release 0.5.0, only the writer's log named that account.
+
+A schema change is put between the events that apply its settings.
 """
 
 from __future__ import annotations
@@ -13,10 +15,16 @@ import struct
 import zlib
 from collections.abc import Iterable, Iterator
 
+from swarmbook.components.backup.replay_settings import setting_events
+
 #: An event's type and length.
 _HEADER = struct.Struct("<4xB4xI6x")
 _LENGTH_OFFSET = 9
 _FORMAT_KIND = 15
+_GTID_KIND = 162
+_GTID_FLAGS_OFFSET = 31
+#: The flag of a GTID that is followed by one statement, instead of a transaction.
+_IS_STANDALONE = 1
 _QUERY_KINDS = (2, 165)
 #: The position of the size of a query's status variables. The variables follow.
 _STATUS_SIZE_OFFSET = 30
@@ -66,6 +74,8 @@ def adapt_for_replay(chunks: Iterable[bytes]) -> Iterator[bytes]:
     is_within_statement = False
     # The first row event of the current statement, whose flags apply to all its rows.
     first_insert: int | None = None
+    # The GTID of a statement that has not arrived yet. An event after it would count as that statement.
+    gtid: int | None = None
     for chunk in chunks:
         events += chunk
         while position + _HEADER.size <= len(events):
@@ -75,9 +85,17 @@ def adapt_for_replay(chunks: Iterable[bytes]) -> Iterator[bytes]:
                 break
             if kind == _FORMAT_KIND:
                 has_checksum = events[end - _CHECKSUM_SIZE - 1] == 1
+            elif kind == _GTID_KIND:
+                gtid = position if events[position + _GTID_FLAGS_OFFSET] & _IS_STANDALONE else None
             elif kind in _QUERY_KINDS:
                 _add_default_invoker(events, position, has_checksum=has_checksum)
                 end += len(_ROOT_INVOKER)
+                if gtid is not None:
+                    before, after = setting_events(bytes(events[position:end]), has_checksum=has_checksum)
+                    events[end:end] = after
+                    events[gtid:gtid] = before
+                    end += len(before) + len(after)
+                    gtid = None
             elif kind in _ROW_KINDS:
                 if not is_within_statement:
                     first_insert = position
@@ -88,11 +106,12 @@ def adapt_for_replay(chunks: Iterable[bytes]) -> Iterator[bytes]:
                     _turn_checks_off(events, first_insert, has_checksum=has_checksum)
                     first_insert = None
             position = end
-        finished = position if first_insert is None else first_insert
+        finished = min(start for start in (first_insert, gtid, position) if start is not None)
         if finished:
             yield bytes(events[:finished])
             del events[:finished]
             position -= finished
-            first_insert = None if first_insert is None else 0
+            first_insert = None if first_insert is None else first_insert - finished
+            gtid = None if gtid is None else gtid - finished
     if events:
         yield bytes(events)

@@ -11,7 +11,6 @@ from __future__ import annotations
 import re
 import struct
 import zlib
-from collections.abc import Iterable, Iterator
 
 #: Must match ``replicated_settings`` in ``swarmbook/images/galera/ddl_settings.h``.
 SETTINGS = (
@@ -54,11 +53,9 @@ _HEADER = struct.Struct("<IBIIIH")
 #: The sizes of a query's default database and status variables. Those and its text follow.
 _QUERY_HEADER = struct.Struct("<8xB2xH")
 _QUERY_KIND = 2
-_FORMAT_KIND = 15
-_GTID_KIND = 162
-_GTID_FLAGS_OFFSET = 31
-#: The flag of a GTID that is followed by one statement, instead of a transaction.
-_IS_STANDALONE = 1
+_COMPRESSED_QUERY_KIND = 165
+#: These bits of a compressed text's first byte give the size of the length that follows it.
+_LENGTH_SIZE_MASK = 7
 _CHECKSUM_SIZE = 4
 
 
@@ -69,55 +66,33 @@ def _query_event(text: bytes, *, started: int, server: int, has_checksum: bool) 
     return event + struct.pack("<I", zlib.crc32(event)) if has_checksum else event
 
 
-def _setting_statements(events: bytearray, start: int, end: int) -> tuple[bytes, bytes] | None:
-    """Return the statements that set and reset the settings of a query event, or None if it has none."""
-    database_size, status_size = _QUERY_HEADER.unpack_from(events, start + _HEADER.size)
-    text_start = start + _HEADER.size + _QUERY_HEADER.size + status_size + database_size + 1
-    text = events[text_start : min(end, text_start + _MAX_CLAUSE_BYTES)]
+def _start_of_text(event: bytes) -> bytes:
+    kind = _HEADER.unpack_from(event)[1]
+    database_size, status_size = _QUERY_HEADER.unpack_from(event, _HEADER.size)
+    text = event[_HEADER.size + _QUERY_HEADER.size + status_size + database_size + 1 :]
+    if kind == _COMPRESSED_QUERY_KIND:
+        compressed = text[1 + (text[0] & _LENGTH_SIZE_MASK) :]
+        return zlib.decompressobj().decompress(compressed, _MAX_CLAUSE_BYTES)
+    return text[:_MAX_CLAUSE_BYTES]
+
+
+def _setting_statements(text: bytes) -> tuple[bytes, bytes] | None:
     if _NEW_ROUTINE.match(text):
         return _WITHOUT_AUTOMATIC_GRANTS
     clause = _CLAUSE.match(text)
     if not clause:
         return None
-    assignments = bytes(clause[1])
-    defaults = b", ".join(name + b"=DEFAULT" for name in re.findall(rb"(\w+)=", assignments))
-    return b"SET SESSION " + assignments, b"SET SESSION " + defaults
+    defaults = b", ".join(name + b"=DEFAULT" for name in re.findall(rb"(\w+)=", clause[1]))
+    return b"SET SESSION " + clause[1], b"SET SESSION " + defaults
 
 
-def add_setting_events(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield the events with the added ones. The chunks hold valid events, and may end anywhere."""
-    events = bytearray()
-    position = 0
-    has_checksum = False
-    # The GTID of a statement that has not arrived yet. An event after it would count as that statement.
-    gtid: int | None = None
-    for chunk in chunks:
-        events += chunk
-        while position + _HEADER.size <= len(events):
-            started, kind, server, length, _, _ = _HEADER.unpack_from(events, position)
-            end = position + length
-            if end > len(events):
-                break
-            if kind == _FORMAT_KIND:
-                has_checksum = events[end - _CHECKSUM_SIZE - 1] == 1
-            elif kind == _GTID_KIND:
-                gtid = position if events[position + _GTID_FLAGS_OFFSET] & _IS_STANDALONE else None
-            elif kind == _QUERY_KIND and gtid is not None:
-                if statements := _setting_statements(events, position, end):
-                    before, after = (
-                        _query_event(text, started=started, server=server, has_checksum=has_checksum)
-                        for text in statements
-                    )
-                    events[end:end] = after
-                    events[gtid:gtid] = before
-                    end += len(before) + len(after)
-                gtid = None
-            position = end
-        finished = position if gtid is None else gtid
-        if finished:
-            yield bytes(events[:finished])
-            del events[:finished]
-            position -= finished
-            gtid = None if gtid is None else 0
-    if events:
-        yield bytes(events)
+def setting_events(event: bytes, *, has_checksum: bool) -> tuple[bytes, bytes]:
+    """Return the events that set and reset the settings of a query event. Both are empty if it has no settings."""
+    statements = _setting_statements(_start_of_text(event))
+    if not statements:
+        return b"", b""
+    started, _, server, *_ = _HEADER.unpack_from(event)
+    before, after = (
+        _query_event(text, started=started, server=server, has_checksum=has_checksum) for text in statements
+    )
+    return before, after

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from swarmbook.components.backup.binlog import MAGIC
 from swarmbook.components.backup.replay_events import adapt_for_replay
-from swarmbook.components.backup.replay_settings import SETTINGS, add_setting_events
+from swarmbook.components.backup.replay_settings import SETTINGS
 from tests.unit.mariadb import standalone_server
 
 from .test_replay_events import replayed
@@ -29,11 +29,12 @@ DROP FUNCTION dropped"""
 QUERY = "SELECT a, b, c, d FROM app.t"
 
 
-@pytest.fixture(scope="module", params=["--binlog-checksum=NONE", "--binlog-checksum=CRC32"])
+@pytest.fixture(scope="module", params=["--binlog-checksum=NONE", "--log-bin-compress", "--binlog-checksum=CRC32"])
 def log(request, tmp_path_factory):
     """Return the events of a log, its last GTID and the values that its statements have computed."""
     folder = tmp_path_factory.mktemp("logs")
-    with standalone_server(f"--log-bin={folder}/log", "--binlog-format=ROW", "--server-id=7", request.param) as source:
+    options = [f"--log-bin={folder}/log", "--binlog-format=ROW", "--server-id=7", "--log-bin-compress-min-len=10"]
+    with standalone_server(*options, request.param) as source:
         source.client(SCRIPT)
         gtid = source.client("SELECT @@gtid_binlog_pos; FLUSH BINARY LOGS")
         values = source.client(QUERY).split()
@@ -45,7 +46,7 @@ def test_each_statement_computes_the_values_that_it_computed_on_the_source(log, 
     events, gtid, values = log
     assert len(set(values)) == 4
     assert replayed(tmp_path_factory.mktemp("plain"), events, gtid, QUERY)[1] == [values[1]] * 4
-    changed = b"".join(adapt_for_replay(add_setting_events([events])))
+    changed = b"".join(adapt_for_replay([events]))
     report, actual = replayed(tmp_path_factory.mktemp("changed"), changed, gtid, QUERY)
     assert f"Reached: {gtid}\n" in report and actual == values
 
@@ -55,7 +56,7 @@ def test_a_routines_definer_gets_no_privileges_and_a_drop_still_revokes_them(log
     events, gtid, _ = log
     query = "SELECT CONCAT(User, '/', Routine_name) FROM mysql.procs_priv ORDER BY 1"
     assert replayed(tmp_path_factory.mktemp("plain"), events, gtid, query)[1] == ["caller/kept", "owner/kept"]
-    changed = b"".join(add_setting_events([events]))
+    changed = b"".join(adapt_for_replay([events]))
     assert replayed(tmp_path_factory.mktemp("changed"), changed, gtid, query)[1] == ["caller/kept"]
 
 
@@ -64,7 +65,7 @@ def test_a_routines_definer_gets_no_privileges_and_a_drop_still_revokes_them(log
 def test_the_result_does_not_depend_on_the_chunks(log, size):
     events = log[0]
     chunks = (events[start : start + size] for start in range(0, len(events), size))
-    assert b"".join(add_setting_events(chunks)) == b"".join(add_setting_events([events])) != events
+    assert b"".join(adapt_for_replay(chunks)) == b"".join(adapt_for_replay([events])) != events
 
 
 def test_the_settings_are_those_that_a_member_logs():
