@@ -95,13 +95,13 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
     print(report)  # noqa: T201 - the refusals by cause
     assert not report.failures, "\n".join(report.failures)
     with open_member(params, endpoint["writer"]["member"].partition("-")[2]) as writer:
-        administer(writer, rng, _ADMINISTRATOR_STATEMENTS)
         for statement in (
             "CREATE OR REPLACE ROLE gen_last",
             "CREATE OR REPLACE USER gen_zoe",
             "GRANT gen_last TO gen_zoe",
         ):
             writer.rows(statement)
+        administer(writer, rng, _ADMINISTRATOR_STATEMENTS)
         end = read_point(writer)
         ((_, history),) = writer.rows("SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")
     swarmbook("archive")
