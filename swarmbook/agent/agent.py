@@ -36,7 +36,7 @@ from swarmbook.agent.eviction import Eviction, signal_server
 from swarmbook.agent.evs_control import TimeoutControl, saved_view_version
 from swarmbook.agent.fence import FenceBlocked, end_lock_holders, fence, read_lock_holders
 from swarmbook.agent.log import log
-from swarmbook.agent.paths import DATA, SERVER_STATUS
+from swarmbook.agent.paths import DATA, SERVER_STATUS, file_version
 from swarmbook.agent.peers import PORT
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, POLL_INTERVAL_S, PollInterval
 from swarmbook.agent.publisher import Publisher
@@ -92,6 +92,8 @@ class Agent:
             answered = True
             listening = True
             view = saved_view_version()
+            state = file_version(SERVER_STATUS)
+            position = publisher.status.position
             if self.stop.is_set() and not self._memory.stopping:
                 self._memory = replace(self._memory, stopping=True)
                 deadline = started + 10
@@ -114,26 +116,26 @@ class Agent:
                 return
             took_s = time.monotonic() - started
             idle = not publisher.status.term or (publisher.is_stable() and publisher.status.reader == 200)
+            quiet = publisher.status.position == position
             self._sleep(
-                interval.next_sleep_s(took_s, answered=answered, idle=idle, listening=listening),
-                view,
+                interval.next_sleep_s(took_s, answered=answered, idle=idle, listening=listening, quiet=quiet),
+                view=view,
+                state=state,
                 wake_on_change=idle,
             )
 
-    def _sleep(self, seconds: float, view: object, *, wake_on_change: bool) -> None:
-        """Sleep until the next poll. With ``wake_on_change``, run cheap checks meanwhile and return on a change."""
+    def _sleep(self, seconds: float, *, view: object, state: object, wake_on_change: bool) -> None:
+        """Sleep until the next poll. With ``wake_on_change``, run cheap checks meanwhile and return on a change.
+
+        ``view`` and ``state`` are the versions of the files that the server rewrites when these change.
+        """
         deadline = time.monotonic() + seconds
         last_change = self.publisher.last_change
-        status = self.publisher.status
         while wake_on_change and deadline - time.monotonic() > POLL_INTERVAL_S:
             time.sleep(POLL_INTERVAL_S)
-            if (
-                self._timeouts.link_closed()
-                or view != saved_view_version()
-                or (status.writer == 200 and not self._election.is_still_writer(status.term))
-            ):
+            if self._timeouts.link_closed() or view != saved_view_version():
                 self.publisher.wake()
-            if self.publisher.last_change != last_change or self.stop.is_set():
+            if self.publisher.last_change != last_change or self.stop.is_set() or state != file_version(SERVER_STATUS):
                 return
         time.sleep(max(deadline - time.monotonic(), 0.0))
 
@@ -325,6 +327,8 @@ def main() -> None:
     agent = Agent(os.environ["GALERA_CLUSTER"], os.environ["GALERA_MEMBER"])
     signal.signal(signal.SIGTERM, lambda *_: agent.stop.set())
     listener = socket.create_server(("", PORT), backlog=64)
+    # Wake up once for a connection and its request.
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 1)
     commit_index.start(ClockCheck(lambda: agent.writer_tasks.peers).is_trusted)
     threading.excepthook = _exit_on_thread_error
     for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk, agent.publisher.schema_monitor):

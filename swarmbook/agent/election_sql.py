@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.agent import durability
-from swarmbook.agent.client import Client, ServerError
+from swarmbook.agent.client import Client
 from swarmbook.agent.election import OFFERED, ElectionRow, MemberId, Observation
 from swarmbook.agent.log import log
 from swarmbook.agent.replica import SOURCE_QUERY as _REPLICATION_QUERY
@@ -138,18 +137,6 @@ class ElectionClient:
         if desired == durability.FLUSH_EACH_COMMIT:
             self._server.query("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
         log(f"set {durability.FLUSH_VARIABLE} to {desired}")
-
-    def is_still_writer(self, term: int) -> bool:
-        """Tell whether this member is still the writer of this term, and no switchover is requested.
-
-        Dirty reads are turned off, so that the query fails as soon as quorum is lost.
-        """
-        with contextlib.suppress(ServerError):
-            rows = self._server.query(
-                "SET SESSION wsrep_dirty_reads = OFF;", _ELECTION_QUERY, "SET SESSION wsrep_dirty_reads = ON;"
-            )
-            return [[*row[:2], *row[3:]] for row in rows] == [["row", str(term), self._name, ""]]
-        return False
 
     def claim(self, row: ElectionRow, me: MemberId, why: str) -> None:
         """Make this member the writer, unless the row's writer is in the cluster and has accepted the role."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import time
 
 from swarmbook.agent.client import Client
@@ -16,16 +15,13 @@ from swarmbook.agent.evs_timeouts import (
 )
 from swarmbook.agent.links import Links
 from swarmbook.agent.log import log
-from swarmbook.agent.paths import SAVED_VIEW
+from swarmbook.agent.paths import SAVED_VIEW, file_version
 from swarmbook.agent.peers import is_synced
 
 
 def saved_view_version() -> tuple[int, int] | None:
     """Return a value that changes whenever Galera installs a primary view."""
-    with contextlib.suppress(OSError):
-        stat = SAVED_VIEW.stat()
-        return stat.st_ino, stat.st_mtime_ns
-    return None
+    return file_version(SAVED_VIEW)
 
 
 class TimeoutControl:

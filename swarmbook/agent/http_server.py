@@ -105,9 +105,15 @@ class Server:
             ready, _, _ = select.select([listener.fileno(), self._changed], [], [], timeout_s)
             changed = self._changed in ready and os.eventfd_read(self._changed)
             while held and (changed or held[0].due <= time.monotonic()):
-                self._reply(held.popleft())
+                self._release(held[0].path)
             if listener.fileno() in ready:
                 self._accept(listener)
+
+    def _release(self, path: str) -> None:
+        """Answer all delayed requests for a path. Their pollers then return together, which saves wake-ups."""
+        for request in [request for request in self._held if request.path == path]:
+            self._held.remove(request)
+            self._reply(request)
 
     def _accept(self, listener: socket.socket) -> None:
         connection, (address, *_) = listener.accept()

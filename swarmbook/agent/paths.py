@@ -9,7 +9,7 @@ ROOT = Path("/var/lib/galera")
 DATA = ROOT / "data"
 #: Galera rewrites this file whenever it installs a primary view.
 SAVED_VIEW = DATA / "gvwstate.dat"
-#: The server's last errors, which show why it left the cluster. The next server start replaces the file.
+#: The server's state, and its last errors, which show why it left the cluster. The next server start replaces the file.
 SERVER_STATUS = DATA / "wsrep_status.json"
 #: Holds the time at which the member was last evicted because of a schema change. Only an operator deletes this file.
 EVICTED_MARKER = ROOT / "evicted"
@@ -39,3 +39,12 @@ SETTINGS = Path("/etc/swarmbook/galera.cnf")
 NO_REMEDIES_MARKER = ROOT / "test-without-remedies"
 #: Tests create this file to make ``safe_ddl.c`` replicate schema changes as stock MariaDB does.
 STOCK_DDL_MARKER = ROOT / "test-with-stock-ddl"
+
+
+def file_version(file: Path) -> tuple[int, int] | None:
+    """Return a value that changes whenever a file is written or replaced, or None if the file does not exist."""
+    try:
+        stat = file.stat()
+    except OSError:
+        return None
+    return stat.st_ino, stat.st_mtime_ns

@@ -87,11 +87,8 @@ def agent_config(
         "disable_update_check": True,
         # Prometheus (phase 24) scrapes every few seconds, with a token. Metrics expire after a minute.
         "telemetry": {"prometheus_retention_time": "60s", "disable_hostname": True},
+        # The default of 5 saves CPU time, but the writer's name would fail for five times as long after a leader is lost.
         "performance": {"raft_multiplier": 1},
-        # Gossip faster than the default to shorten the startup. A new leader announces that ACLs are enabled, and then
-        # waits for two rounds of gossip, which take 1.1 s with Consul's default intervals of 200 and 500 ms.
-        "gossip_lan": {"gossip_interval": "100ms"},
-        "gossip_wan": {"gossip_interval": "100ms"},
     }
     if role == "server":
         config["bootstrap_expect"] = len(servers)

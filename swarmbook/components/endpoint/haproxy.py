@@ -23,6 +23,8 @@ _CONFIG_TEMPLATE = """# The {role} of {cluster}: connections are passed on as th
 global
     log stdout format raw local0 notice
     maxconn 4000
+    # Each node has its own HAProxy. Further threads would mostly wake each other, and wait for the lock of the Lua scripts.
+    nbthread 1
     # For the watchdog, which restarts a hung HAProxy.
     stats socket 127.0.0.1:8405 level user
     # Unused server slots are scheduled too. Starting all checks together lets one wake-up serve them all.

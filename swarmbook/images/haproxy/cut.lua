@@ -14,10 +14,19 @@ local function is_down(status)  -- MAINT: its name has not resolved for minutes,
     return status:sub(1, 4) == "DOWN" or status:sub(1, 5) == "MAINT"
 end
 
+-- The server slots, by name. Iterating over HAProxy's own list would create an object for each slot every time.
+-- hold.lua and keep.lua also use this table.
+slots = {}
+core.register_init(function()
+    for name, server in pairs(core.backends["members"].servers) do
+        slots[name] = server
+    end
+end)
+
 -- Whether any member is up and has passed a check. A newly resolved member counts as up before its first check.
 -- hold.lua also calls this function.
-function any_healthy(servers)
-    for _, server in pairs(servers) do
+function any_healthy()
+    for _, server in pairs(slots) do
         if server:get_addr() ~= "<unknown>" then
             local stats = server:get_stats()
             if stats.status:sub(1, 2) == "UP" and (stats.check_status or ""):find("L7OK") then
@@ -31,15 +40,14 @@ end
 core.register_task(function()
     local down_ms = {}
     while true do
-        local servers = core.backends["members"].servers
         local in_use = false
-        for name, server in pairs(servers) do
+        for name, server in pairs(slots) do
             -- Most server slots are unused, and get_stats takes four times as long as get_cur_sess.
             local stats = server:get_cur_sess() > 0 and server:get_stats()
             in_use = in_use or stats
             if stats and is_down(stats.status) then
                 local for_ms, agent_refuses = (down_ms[name] or 0) + step_ms, stats.check_code == 503
-                if agent_refuses and for_ms >= alive_ms or for_ms >= silent_ms or for_ms >= wait_ms and any_healthy(servers) then
+                if agent_refuses and for_ms >= alive_ms or for_ms >= silent_ms or for_ms >= wait_ms and any_healthy() then
                     server:shut_sess()
                     for_ms = 0
                 end

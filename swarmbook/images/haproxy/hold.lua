@@ -9,7 +9,7 @@ core.register_action("hold", { "tcp-req" }, function(txn, backend, mode)
     while waited < max_ms do
         local usable = txn.f:nbsrv(backend)
         -- A newly resolved member is in DNS because it is healthy, so it can serve reads. It may not be the writer.
-        if mode == "any" and usable > 0 or usable == 1 and any_healthy(core.backends[backend].servers) then
+        if mode == "any" and usable > 0 or usable == 1 and any_healthy() then
             return
         end
         core.msleep(step_ms)

@@ -4,31 +4,28 @@ local step_ms, unresponsive_ms = 1000, 120000
 -- A member that has stopped was unresponsive for most of the two minutes for which HAProxy held its slot.
 local recent_ms = 30000
 
-local function responds(server)
-    return (server:get_stats().check_status or ""):find("L7") ~= nil
-end
-
 -- Returns for how long a slot's agent has not responded.
-local function silence_of(server, before_ms)
-    return responds(server) and 0 or (before_ms or 0) + step_ms
+local function silence_of(stats, before_ms)
+    local responds = (stats.check_status or ""):find("L7")
+    return responds and 0 or (before_ms or 0) + step_ms
 end
 
 core.register_task(function()
-    local servers = core.backends["members"].servers
     local was_in_dns = {}  -- the silence of each address in DNS, at the previous step
     local kept = {}  -- by slot: the address and its silence
     while true do
         local in_dns, is_kept, free = {}, {}, {}
-        for name, server in pairs(servers) do
+        for name, server in pairs(slots) do
             local address = name:sub(1, 6) == "member" and server:get_addr():match("^([%d.]+):")
-            if address and server:get_stats().status:sub(1, 5) ~= "MAINT" then
-                in_dns[address] = silence_of(server, was_in_dns[address])
+            local stats = address and server:get_stats()
+            if stats and stats.status:sub(1, 5) ~= "MAINT" then
+                in_dns[address] = silence_of(stats, was_in_dns[address])
             end
         end
-        for name, server in pairs(servers) do
+        for name, server in pairs(slots) do
             local slot = kept[name]
             if slot then
-                slot.silence_ms = silence_of(server, slot.silence_ms)
+                slot.silence_ms = silence_of(server:get_stats(), slot.silence_ms)
                 if in_dns[slot.address] or slot.silence_ms >= unresponsive_ms then
                     server:set_maint()
                     kept[name] = nil
@@ -44,8 +41,8 @@ core.register_task(function()
             local name = is_lost and table.remove(free)
             if name then
                 core.Warning("keeping " .. address .. ", which responds although it has left DNS")
-                servers[name]:set_addr(address)
-                servers[name]:set_ready()
+                slots[name]:set_addr(address)
+                slots[name]:set_ready()
                 kept[name] = { address = address, silence_ms = silence_ms }
             end
         end
