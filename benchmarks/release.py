@@ -20,6 +20,7 @@ import yaml
 from benchmarks.backup import insert_rows
 from benchmarks.operate import parse_transaction_rate
 from benchmarks.outage import open_lab
+from benchmarks.paired import alternate, ratio_of
 from benchmarks.sizing import sysbench, write_client_files
 from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
 
@@ -83,13 +84,11 @@ def _measure_replay(lab: Lab, gtid: str) -> float:
 
 def _compare(title: str, labs: Sequence[Lab], repeat: int, measure: Callable[[Lab], float]) -> list[str]:
     """Measure both labs in alternating order, and return a row with their medians, ranges and ratio."""
-    values: dict[Lab, list[float]] = {lab: [] for lab in labs}
-    for turn in range(repeat):
-        for lab in reversed(labs) if turn % 2 else labs:
-            values[lab].append(measure(lab))
-    current, released = (statistics.median(values[lab]) for lab in labs)
-    cells = [f"{statistics.median(series):.2f} ({min(series):.2f} to {max(series):.2f})" for series in values.values()]
-    return [title, *cells, f"{current / released:.2f}"]
+    values = alternate(labs, repeat, measure)
+    cells = [f"{statistics.median(series):.2f} ({min(series):.2f} to {max(series):.2f})" for series in values]
+    row = [title, *cells, str(ratio_of(*values))]
+    print("; ".join(row), flush=True)
+    return row
 
 
 def main() -> None:
@@ -101,7 +100,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=_PARTS, default=_PARTS)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, interrupt)
-    rows = [["", "this checkout", options.commit, "ratio"]]
+    rows = [["", "this checkout", options.commit, "ratio (95% interval)"]]
     with contextlib.ExitStack() as stack:
         source = stack.enter_context(checkout(options.commit))
         labs = [stack.enter_context(new_lab(3, folder)) for folder in (ROOT, source)]

@@ -1,10 +1,10 @@
 """Compare swarmbook's cluster with three stock Galera servers behind a plain HAProxy, on the same lab nodes.
 
-Usage: python -m benchmarks.stock [--repeat 4] [--seconds 20] [--kills 3] [--out bench-results/]
+Usage: python -m benchmarks.stock [--repeat 40] [--seconds 2] [--kills 3] [--out bench-results/]
 
-Measures sysbench oltp_read_write, each program's CPU time, and the write pause after the writer is killed. Clients use
-the proxy on a node that is not the writer. Docker is stopped while the stock cluster is measured, so that it does not
-pay for swarmbook's services. Writes OUT/stock.json. A missed target is reported, but is not a failure.
+Measures sysbench oltp_read_write in alternating rounds, and the write pause after the writer is killed. Clients use the
+proxy on a node that is not the writer. During the stock cluster's runs, swarmbook's services are frozen. Writes
+OUT/stock.json. A missed target is reported, but is not a failure.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import os
 import signal
 import statistics
 import time
-from collections import Counter
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field
 from itertools import pairwise
@@ -27,11 +27,14 @@ import pymysql
 import yaml
 
 from benchmarks.operate import parse_transaction_rate
+from benchmarks.paired import alternate, in_order, ratio_of
 from benchmarks.sizing import sysbench, write_client_files
-from benchmarks.stock_cluster import PROXY_PORT, install_stock_cluster
+from benchmarks.stock_cluster import PROXY_PORT, SERVER_PORT, install_stock_cluster, set_appliers
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
+from swarmbook.components.galera.members import consul_name
 from swarmbook.components.workload.connections import login_of
+from swarmbook.components.workload.consul_route import resolve
 from swarmbook.params import load_params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.state.pki import Purpose
@@ -48,10 +51,13 @@ _PARAMS = {
     # The firewall would block the stock servers' ports.
     "firewall": "never",
 }
-_TARGET_RATIO = 0.9
 _ROWS_PER_TABLE = 25_000
 _THREADS = 8
-_WARM_UP_S = 5
+_WARM_UP_S = 10
+_STOCK_APPLIERS = (1, 4)
+_APPLIER_ROUNDS = 8
+#: Seconds for Consul to elect a leader, and for the agents to return to their idle interval.
+_AFTER_THAW_S = 4
 #: Seconds for the members to reach their final timeouts after a membership change.
 _SETTLE_S = 20
 _TIMEOUT_S = 300
@@ -59,6 +65,10 @@ _TIMEOUT_S = 300
 _COMMITS_AFTER_KILL = 100
 _WRITER_OF_THREE = """SELECT SUBSTRING_INDEX(@@wsrep_node_name, '-', -1) FROM information_schema.GLOBAL_STATUS
 WHERE VARIABLE_NAME = 'wsrep_cluster_size' AND VARIABLE_VALUE = 3"""
+# Docker and all its containers' processes, except the idle server. Frozen servers would lose their quorum.
+_SIGNAL_SERVICES = """own=$(ps -o pidns= -p 1)
+kill -@{signal} $(ps -e -o pid=,pidns=,comm= |
+  awk -v own="$own" '$2 != own + 0 && $3 != "mariadbd" || $3 ~ /^(dockerd|containerd)/ { print $1 }')"""
 
 
 @dataclass
@@ -67,13 +77,12 @@ class Side:
 
     name: str
     port: int
-    #: Runs on every node before this cluster is measured.
-    select: Script
+    server_port: int
     kill: Script
-    rates: list[float] = field(default_factory=list)
+    #: Transactions per second in each round.
+    proxied: list[float] = field(default_factory=list)
+    direct: list[float] = field(default_factory=list)
     pauses_s: list[float] = field(default_factory=list)
-    #: For each sysbench run, the milliseconds of CPU time per transaction, by program.
-    cpu_ms: list[dict[str, float]] = field(default_factory=list)
 
 
 def _connect(book: Book, side: Side, address: str) -> Any:
@@ -115,33 +124,64 @@ def _settle(book: Book, side: Side) -> None:
     time.sleep(_SETTLE_S)
 
 
-def _cpu_ticks(book: Book) -> Counter[str]:
-    """Return the CPU time of the processes on all nodes, by program."""
-    ticks: Counter[str] = Counter()
-    for node in book.nodes:
-        output = book.fleet[node.name].run(sh("cat /proc/[0-9]*/stat"), check=False)
-        for line in output.stdout.splitlines():
-            program, _, fields = line.partition("(")[2].rpartition(")")
-            user, system = fields.split()[11:13]
-            ticks[program] += int(user) + int(system)
-    return ticks
+@contextlib.contextmanager
+def frozen_services(book: Book) -> Iterator[None]:
+    """Freeze swarmbook's services. After about ten seconds, the swarm would consider the nodes down."""
+    try:
+        # A short-lived process may exit before it is signalled.
+        book.fleet.each(lambda host: host.run(sh(_SIGNAL_SERVICES, signal="STOP"), check=False))
+        for node in book.nodes:
+            book.fleet[node.name].run(sh("ps -o stat= -C consul | grep -q T"))
+        yield
+    finally:
+        book.fleet.each(lambda host: host.run(sh(_SIGNAL_SERVICES, signal="CONT"), check=False))
+        time.sleep(_AFTER_THAW_S)
 
 
-def measure_throughput(book: Book, side: Side, folder: Path, seconds: int) -> None:
-    """Run sysbench once, and add its rate and CPU times to ``side``. The first call also loads the data."""
+def _consuls_writer(book: Book) -> str:
+    deadline = time.monotonic() + _TIMEOUT_S
+    while time.monotonic() < deadline:
+        if addresses := resolve(book.fleet[book.nodes[0].name], consul_name(book.params, "writer")):
+            return addresses[0]
+        time.sleep(1)
+    raise TimeoutError("Consul's name of the writer does not resolve")
+
+
+def _sysbench(folder: Path, verb: str, address: str, port: int, seconds: int = 0) -> str:
+    options = [f"--mysql-host={address}", f"--mysql-port={port}", f"--threads={_THREADS}", f"--time={seconds}"]
+    return sysbench(folder, _ROWS_PER_TABLE, verb, *options)
+
+
+def _load_data(book: Book, side: Side, folder: Path) -> None:
     address = _proxy_address(book, _wait_for_writer(book, side))
-    options = [f"--mysql-host={address}", f"--mysql-port={side.port}", f"--threads={_THREADS}"]
-    if not side.rates:
-        sysbench(folder, _ROWS_PER_TABLE, "prepare", *options)
-    sysbench(folder, _ROWS_PER_TABLE, "run", *options, f"--time={_WARM_UP_S}")
-    before = _cpu_ticks(book)
-    rate = parse_transaction_rate(sysbench(folder, _ROWS_PER_TABLE, "run", *options, f"--time={seconds}"))
-    used = _cpu_ticks(book) - before
-    ms_per_tick = 1000 / os.sysconf("SC_CLK_TCK")
-    cpu_ms = {program: round(ticks * ms_per_tick / (rate * seconds), 2) for program, ticks in used.most_common(6)}
-    side.rates.append(rate)
-    side.cpu_ms.append(cpu_ms)
-    print(f"{side.name}: {rate:.1f} transactions per second; CPU ms per transaction: {cpu_ms}", flush=True)
+    _sysbench(folder, "prepare", address, side.port)
+    _sysbench(folder, "run", address, side.port, _WARM_UP_S)
+
+
+def choose_appliers(book: Book, stock: Side, folder: Path, seconds: int) -> None:
+    """Give the stock servers the number of appliers with which they are faster."""
+    address = _proxy_address(book, _wait_for_writer(book, stock))
+
+    def measure(appliers: int) -> float:
+        set_appliers(book, appliers)
+        return parse_transaction_rate(_sysbench(folder, "run", address, stock.port, seconds))
+
+    few, many = _STOCK_APPLIERS
+    ratio = ratio_of(*alternate((many, few), _APPLIER_ROUNDS, measure))
+    print(f"stock Galera with {many} appliers against {few}: {ratio}", flush=True)
+    set_appliers(book, many if ratio.mean > 1 else few)
+
+
+def measure_round(book: Book, side: Side, folder: Path, *, seconds: int, number: int) -> None:
+    """Run sysbench through the proxy and directly to the writer, and add both rates to ``side``."""
+    writer = _wait_for_writer(book, side)
+    is_stock = side.port == PROXY_PORT
+    direct = book.fleet[writer].node.private_address if is_stock else _consuls_writer(book)
+    routes = [(side.proxied, _proxy_address(book, writer), side.port), (side.direct, direct, side.server_port)]
+    with frozen_services(book) if is_stock else contextlib.nullcontext():
+        for rates, address, port in in_order(routes, number):
+            rates.append(parse_transaction_rate(_sysbench(folder, "run", address, port, seconds)))
+    print(f"{number + 1}. {side.name}: {side.proxied[-1]:.0f} proxied, {side.direct[-1]:.0f} direct", flush=True)
 
 
 def measure_pause(book: Book, side: Side) -> None:
@@ -170,42 +210,48 @@ def measure_pause(book: Book, side: Side) -> None:
 
 
 def compare(book: Book, folder: Path, *, repeat: int, seconds: int, kills: int) -> tuple[Side, Side]:
-    """Measure both clusters in the order A B B A, which cancels a steady drift in the computer's speed."""
+    """Measure both clusters."""
     ours = Side(
         name="swarmbook",
         port=_WRITER_PORT,
-        select=sh("systemctl start docker"),
+        server_port=book.params.mariadb_port,
         kill=sh("docker kill $(docker ps -q --filter name=galera_sw)"),
     )
     stock = Side(
-        name="stock",
-        port=PROXY_PORT,
-        select=sh("systemctl stop docker.socket docker containerd"),
-        kill=sh("systemctl kill --signal=KILL mariadb"),
+        name="stock", port=PROXY_PORT, server_port=SERVER_PORT, kill=sh("systemctl kill --signal=KILL mariadb")
     )
-    order = [ours, stock, stock, ours] * repeat
-    previous = ours
-    for side in order[: 2 * repeat]:
-        if side is not previous:
-            _select(book, side)
-        previous = side
-        measure_throughput(book, side, folder, seconds)
-        if len(side.rates) == repeat:
-            for _ in range(kills):
-                measure_pause(book, side)
+    for side in (ours, stock):
+        _load_data(book, side, folder)
+    choose_appliers(book, stock, folder, seconds)
+    for number in range(repeat):
+        for side in in_order((ours, stock), number):
+            measure_round(book, side, folder, seconds=seconds, number=number)
+    _settle(book, ours)
+    for side in (ours, stock) * kills:
+        measure_pause(book, side)
     return ours, stock
 
 
-def _select(book: Book, side: Side) -> None:
-    book.fleet.each(lambda host: host.run(side.select))
-    _settle(book, side)
+def report(ours: Side, stock: Side) -> str:
+    """Return the tables of the medians and the ratios."""
+    medians = [["median", "through the proxy", "directly", "write pause (s)"]]
+    for side in (ours, stock):
+        series = (side.proxied, side.direct, side.pauses_s)
+        medians.append([side.name, *(f"{statistics.median(values):.1f}" for values in series)])
+    ratios = [
+        ["throughput", "ratio (95% interval)", "target"],
+        ["the endpoint, against stock Galera through HAProxy", str(ratio_of(ours.proxied, stock.proxied)), "0.9"],
+        ["Consul's name, against stock Galera through HAProxy", str(ratio_of(ours.direct, stock.proxied)), "1.1"],
+        ["Consul's name, against stock Galera directly", str(ratio_of(ours.direct, stock.direct)), ""],
+    ]
+    return f"{columns(medians)}\n\n{columns(ratios)}"
 
 
 def main() -> None:
     """Build both clusters on a temporary lab, and print the comparison."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.stock", description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--repeat", type=int, default=4, metavar="N", help="sysbench runs per cluster (default: 4)")
-    parser.add_argument("--seconds", type=int, default=20, metavar="N", help="length of a run (default: 20)")
+    parser.add_argument("--repeat", type=int, default=40, metavar="N", help="rounds (default: 40)")
+    parser.add_argument("--seconds", type=int, default=2, choices=(1, 2, 3), help="length of a run (default: 2)")
     parser.add_argument("--kills", type=int, default=3, metavar="N", help="failovers per cluster (default: 3)")
     parser.add_argument("--out", type=Path, default=Path("bench-results"), metavar="FOLDER")
     options = parser.parse_args()
@@ -221,15 +267,10 @@ def main() -> None:
         with Book("", load_params(lab.params)) as book:
             install_stock_cluster(book)
             ours, stock = compare(book, lab.home, repeat=options.repeat, seconds=options.seconds, kills=options.kills)
-    ratio = statistics.median(ours.rates) / statistics.median(stock.rates)
+    ratio = ratio_of(ours.proxied, stock.proxied).mean
     result = {"machine": describe_machine(), "clusters": [asdict(ours), asdict(stock)], "ratio": ratio}
     write_atomic(options.out / "stock.json", json.dumps(result, indent=1) + "\n")
-    rows = [
-        [side.name, f"{statistics.median(side.rates):.1f}", f"{statistics.median(side.pauses_s):.1f}"]
-        for side in (ours, stock)
-    ]
-    print(columns([["median", "transactions per second", "write pause (s)"], *rows]))
-    print(f"ratio: {ratio:.2f} (target: at least {_TARGET_RATIO})")
+    print(report(ours, stock))
 
 
 if __name__ == "__main__":

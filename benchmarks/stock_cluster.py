@@ -11,7 +11,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import KeyUsage, Purpose
 
 PROXY_PORT = 13307
-_SERVER_PORT = 13306
+SERVER_PORT = 13306
 _INSTALL_TIMEOUT_S = 900
 
 # The data is on the same disk as the members' data, and also without copy-on-write.
@@ -44,7 +44,6 @@ wsrep_provider_options = "socket.ssl_ca=/etc/mysql/ca.pem;socket.ssl_cert=/etc/m
 wsrep_cluster_address = gcomm://{peers}
 wsrep_node_name = stock-{node}
 wsrep_node_address = {address}
-wsrep_slave_threads = {appliers}
 """
 
 _PROXY_CONFIG = """listen writer
@@ -60,27 +59,26 @@ _PROXY_CONFIG = """listen writer
 
 
 def _proxy_config(book: Book) -> str:
-    servers = [f"    server {node.name} {node.private_address}:{_SERVER_PORT}\n" for node in book.nodes]
+    servers = [f"    server {node.name} {node.private_address}:{SERVER_PORT}\n" for node in book.nodes]
     return _PROXY_CONFIG.format(port=PROXY_PORT) + "".join(servers)
 
 
 def install_stock_cluster(book: Book) -> None:
-    """Start a cluster with the same durability, TLS, memory, appliers and application account as the book's."""
+    """Start a cluster with the same durability, TLS, memory and application account as the book's."""
     addresses = {node.name: node.private_address for node in book.nodes}
     authority = book.authority(Purpose.DATABASE)
     leaf = authority.sign("stock", list(addresses.values()), KeyUsage.PEER, timedelta(days=1))
-    settings = book.sql("SELECT @@innodb_buffer_pool_size buffer_pool, @@wsrep_slave_threads appliers").iloc[0]
+    settings = book.sql("SELECT @@innodb_buffer_pool_size buffer_pool").iloc[0]
 
     def install(host: Host) -> None:
         host.run(sh("apt-get update -q && apt-get install -qy e2fsprogs"), timeout_s=_INSTALL_TIMEOUT_S)
         host.run(_INSTALL, timeout_s=_INSTALL_TIMEOUT_S)
         config = _SERVER_CONFIG.format(
-            port=_SERVER_PORT,
+            port=SERVER_PORT,
             peers=",".join(addresses.values()),
             node=host.name,
             address=addresses[host.name],
             buffer_pool=settings["buffer_pool"],
-            appliers=settings["appliers"],
         )
         host.put("/etc/mysql/mariadb.conf.d/99-stock.cnf", config)
         host.put("/etc/mysql/ca.pem", authority.bundle)
@@ -97,3 +95,9 @@ def install_stock_cluster(book: Book) -> None:
     first.run(sh("mariadb --skip-ssl < /root/account.sql"))
     for node in addresses:
         book.fleet[node].run(sh("systemctl start mariadb haproxy"))
+
+
+def set_appliers(book: Book, count: int) -> None:
+    """Change the number of applier threads on every stock server."""
+    statement = f"SET GLOBAL wsrep_slave_threads = {count}"
+    book.fleet.each(lambda host: host.run(sh("mariadb --skip-ssl -e @{statement}", statement=statement)))

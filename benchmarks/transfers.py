@@ -1,6 +1,6 @@
 """Compare the duration of state transfers (SST and IST) with a manual copy using mariadb-backup.
 
-Usage: python -m benchmarks.transfers [--gb 2] [--transactions 720000] [--repeat 3] [--out bench-results/]
+Usage: python -m benchmarks.transfers [COMMIT] [--gb 2] [--transactions 720000] [--repeat 3] [--out bench-results/]
 
 Builds a temporary lab with the given amount of data, and times three methods:
 
@@ -9,7 +9,8 @@ Builds a temporary lab with the given amount of data, and times three methods:
 - `IST` updates a member whose machine was off while the transactions were committed. The default of 720,000
   transactions equals one hour of the sample application.
 
-SST and IST are timed from the member's own log, from its start until it is Synced.
+SST and IST are timed from the member's own log, from its start until it is Synced. With COMMIT, a second lab runs that
+commit, and the rounds alternate between the labs.
 
 Writes OUT/transfers.json after each round. Slow results are not failures.
 """
@@ -17,6 +18,7 @@ Writes OUT/transfers.json after each round. Slow results are not failures.
 from __future__ import annotations
 
 import argparse
+import contextlib
 import json
 import signal
 import statistics
@@ -30,6 +32,7 @@ import yaml
 
 from benchmarks.backup import insert_rows
 from benchmarks.outage import member_script, on_each_node, open_lab, wait_for_output, wait_until_serving
+from benchmarks.paired import in_order, ratio_of
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
@@ -38,7 +41,7 @@ from swarmbook.components.galera.members import docker_ps_command, member_name, 
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.ssh.commands import Script, sh
-from tools.lab import Failed, Lab, columns, describe_machine, interrupt, new_lab
+from tools.lab import ROOT, Failed, Lab, checkout, columns, describe_machine, interrupt, new_lab
 
 #: The number of connections that write while a member is down.
 _WRITERS = 16
@@ -132,9 +135,22 @@ def measure_round(lab: Lab, transactions: int) -> dict[str, float]:
     return timings
 
 
+def _build(stack: contextlib.ExitStack, source: Path, gb: float) -> Lab:
+    """Build a lab with data from the checkout ``source``. Closing ``stack`` removes the lab."""
+    lab = stack.enter_context(new_lab(3, source))
+    # Provide disk space for two copies of the data, and a gcache that holds the missed transactions.
+    overrides = {"lab_disk_gb": round(10 + 4 * gb), "galera_gcache_mb": 1024}
+    lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | overrides), "utf-8")
+    lab.run()
+    with open_lab(lab) as (book, machines):
+        insert_rows(book, machines, gb)
+    return lab
+
+
 def main(arguments: Sequence[str]) -> int:
     """Run the benchmark and print the results. Return 0, or the exit code of a command that failed."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.transfers", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("commit", nargs="?", help="also measure this commit")
     parser.add_argument("--gb", type=float, default=2.0, metavar="GB", help="size of the data (default: 2)")
     parser.add_argument("--transactions", type=int, default=720_000, metavar="N", help="transactions to commit while the member is down (default: 720000)")  # fmt: skip
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds (default: 3)")
@@ -142,19 +158,18 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
     timings: list[dict[str, float]] = []
+    earlier: list[dict[str, float]] = []
     try:
-        with new_lab(3) as lab:
-            # Provide disk space for two copies of the data, and a gcache that holds the missed transactions.
-            overrides = {"lab_disk_gb": round(10 + 4 * options.gb), "galera_gcache_mb": 1024}
-            lab.params.write_text(
-                yaml.safe_dump({**yaml.safe_load(lab.params.read_text("utf-8")), **overrides}), "utf-8"
-            )
-            lab.command("run")
-            with open_lab(lab) as (book, machines):
-                insert_rows(book, machines, options.gb)
+        with contextlib.ExitStack() as stack:
+            sides = [("now", _build(stack, ROOT, options.gb), timings)]
+            if options.commit:
+                source = stack.enter_context(checkout(options.commit))
+                sides.append((options.commit, _build(stack, source, options.gb), earlier))
             for turn in range(options.repeat):
-                timings.append(measure_round(lab, options.transactions))
-                print(f"{turn + 1}: {json.dumps({what: round(value, 1) for what, value in timings[-1].items()})}", flush=True)  # fmt: skip
+                for name, lab, rounds in in_order(sides, turn):
+                    rounds.append(measure_round(lab, options.transactions))
+                    rounded = {what: round(value, 1) for what, value in rounds[-1].items()}
+                    print(f"{turn + 1}. {name}: {json.dumps(rounded)}", flush=True)
                 report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": describe_machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings}  # fmt: skip
                 write_atomic(options.out / "transfers.json", json.dumps(report, indent=1) + "\n")
     except (SwarmbookError, Failed) as error:
@@ -164,6 +179,9 @@ def main(arguments: Sequence[str]) -> int:
         return 130
     medians = {what: statistics.median(each[what] for each in timings) for what in timings[0]}
     print(columns([["", "median (s)", "ratio to manual copy"], *([what, f"{value:.1f}", f"{value / medians['by hand']:.2f}"] for what, value in medians.items())]))  # fmt: skip
+    for what in medians if earlier else ():
+        ratio = ratio_of([seconds[what] for seconds in timings], [seconds[what] for seconds in earlier])
+        print(f"{what}, against {options.commit}: {ratio}")
     return 0
 
 

@@ -1,4 +1,4 @@
-"""A cluster built by release 0.3.0 upgrades in place, and keeps its recorded schema changes and its archive."""
+"""A cluster built by release 0.3.0 or 0.4.0 upgrades in place, and keeps its recorded schema changes and its archive."""
 
 import pytest
 
@@ -10,9 +10,10 @@ from .writer import SQL, ask, written
 pytestmark = pytest.mark.long
 
 
-def test_the_cluster_its_journal_and_its_archive_survive_the_upgrade(make_lab, tmp_path):
+@pytest.mark.parametrize("commit", ["1ee201f", "21342cd"])
+def test_the_cluster_its_journal_and_its_archive_survive_the_upgrade(commit, make_lab, tmp_path):
     lab = make_lab(NODES, mariadb_port=SQL, with_endpoint=True, endpoint_writer_port=WRITER, mariadb_binlog_days=1)
-    release = Release("1ee201f", lab, tmp_path)
+    release = Release(commit, lab, tmp_path)
     release.swarmbook("run")
     ask(lab, "e1", "CREATE TABLE kept (id INT PRIMARY KEY, n INT) SELECT 1 id, 1 n", at=WRITER)
     release.swarmbook("backup")
@@ -38,3 +39,4 @@ def test_the_cluster_its_journal_and_its_archive_survive_the_upgrade(make_lab, t
     lab.book("restore", "--only", "app.kept", "--to", gtid).expect(0)
     assert as_root(lab, writer(lab), "SELECT id FROM app_restored.kept ORDER BY id").split() == ["1", "2"]
     lab.swarmbook("audit", f"runs/{lab.name}").expect(0)
+    lab.close()
