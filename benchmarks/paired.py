@@ -6,6 +6,7 @@ cancels most of the change in speed.
 
 from __future__ import annotations
 
+import functools
 import math
 import statistics
 from collections.abc import Callable, Sequence
@@ -43,6 +44,7 @@ def alternate(
     return values
 
 
+@functools.cache
 def _t_quantile(degrees: int) -> float:
     """Return the 97.5% quantile of Student's t distribution, by integrating its density."""
     scale = math.exp(math.lgamma((degrees + 1) / 2) - math.lgamma(degrees / 2)) / math.sqrt(degrees * math.pi)
