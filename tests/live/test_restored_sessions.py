@@ -102,6 +102,8 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
         ):
             writer.rows(statement)
         administer(writer, rng, _ADMINISTRATOR_STATEMENTS)
+        # A statement that fails also uses a GTID, and release 0.4.0 accepts only a logged one as the target.
+        writer.rows("CREATE OR REPLACE USER gen_end")
         end = read_point(writer)
         ((_, history),) = writer.rows("SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")
     swarmbook("archive")
