@@ -179,7 +179,8 @@ def measure_round(book: Book, side: Side, folder: Path, *, seconds: int, number:
     direct = book.fleet[writer].node.private_address if is_stock else _consuls_writer(book)
     routes = [(side.proxied, _proxy_address(book, writer), side.port), (side.direct, direct, side.server_port)]
     with frozen_services(book) if is_stock else contextlib.nullcontext():
-        for rates, address, port in in_order(routes, number):
+        # The sides change their order in every round, so each route is equally often the first after a pause.
+        for rates, address, port in in_order(routes, number // 2):
             rates.append(parse_transaction_rate(_sysbench(folder, "run", address, port, seconds)))
     print(f"{number + 1}. {side.name}: {side.proxied[-1]:.0f} proxied, {side.direct[-1]:.0f} direct", flush=True)
 

@@ -170,7 +170,7 @@ def main(arguments: Sequence[str]) -> int:
                     rounds.append(measure_round(lab, options.transactions))
                     rounded = {what: round(value, 1) for what, value in rounds[-1].items()}
                     print(f"{turn + 1}. {name}: {json.dumps(rounded)}", flush=True)
-                report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": describe_machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings}  # fmt: skip
+                report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": describe_machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings, "against": options.commit, "its_rounds": earlier}  # fmt: skip
                 write_atomic(options.out / "transfers.json", json.dumps(report, indent=1) + "\n")
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)

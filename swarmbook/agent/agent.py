@@ -93,7 +93,6 @@ class Agent:
             listening = True
             view = saved_view_version()
             state = file_version(SERVER_STATUS)
-            position = publisher.status.position
             if self.stop.is_set() and not self._memory.stopping:
                 self._memory = replace(self._memory, stopping=True)
                 deadline = started + 10
@@ -116,9 +115,8 @@ class Agent:
                 return
             took_s = time.monotonic() - started
             idle = not publisher.status.term or (publisher.is_stable() and publisher.status.reader == 200)
-            quiet = publisher.status.position == position
             self._sleep(
-                interval.next_sleep_s(took_s, answered=answered, idle=idle, listening=listening, quiet=quiet),
+                interval.next_sleep_s(took_s, answered=answered, idle=idle, listening=listening),
                 view=view,
                 state=state,
                 wake_on_change=idle,

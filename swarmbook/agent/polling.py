@@ -10,8 +10,6 @@ from __future__ import annotations
 POLL_INTERVAL_S = 0.1
 #: The interval for an idle member: election is disabled, or the member is Synced and stable.
 IDLE_INTERVAL_S = 0.4
-#: The interval for an idle member that has committed nothing since the last poll.
-QUIET_INTERVAL_S = 0.7
 #: Time without any change after which a member counts as stable.
 STABLE_AFTER_S = 3.0
 #: Age at which an observation is too old to report.
@@ -22,8 +20,6 @@ MAX_BACKOFF_S = 1.0
 STARTUP_INTERVAL_S = 0.2
 #: The longest extra pause after a slow poll.
 MAX_BUSY_PAUSE_S = 0.3
-#: A slower poll shows that the machine is busy. After QUIET_INTERVAL_S, the next poll might then finish too late.
-_MAX_QUIET_POLL_S = 0.02
 
 
 class PollInterval:
@@ -32,14 +28,10 @@ class PollInterval:
     def __init__(self) -> None:
         self._interval = POLL_INTERVAL_S
 
-    def next_sleep_s(
-        self, took_s: float, *, answered: bool, idle: bool = False, listening: bool = True, quiet: bool = False
-    ) -> float:
+    def next_sleep_s(self, took_s: float, *, answered: bool, idle: bool = False, listening: bool = True) -> float:
         """Return the seconds to sleep after a poll that took ``took_s`` seconds."""
         if not listening:
             self._interval = STARTUP_INTERVAL_S
-        elif answered and idle and quiet and took_s < _MAX_QUIET_POLL_S:
-            self._interval = QUIET_INTERVAL_S
         elif answered:
             self._interval = IDLE_INTERVAL_S if idle else POLL_INTERVAL_S
         else:

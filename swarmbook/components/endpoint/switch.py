@@ -14,7 +14,7 @@ from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_a
 from swarmbook.components.galera.members import member_name, sql_command
 
 #: Seconds to allow for a switchover request to appear in every agent's status, which is at most one second old.
-_STATUS_DELAY_S = 2.0
+_STATUS_DELAY_S = 3.0
 #: Seconds to wait for the members to become ready. An election takes a few seconds, and polls are late under load.
 _READY_TIMEOUT_S = 10.0
 

@@ -11,7 +11,6 @@ from swarmbook.agent.polling import (
     MAX_BUSY_PAUSE_S,
     MAX_STATUS_AGE_S,
     POLL_INTERVAL_S,
-    QUIET_INTERVAL_S,
     STARTUP_INTERVAL_S,
     PollInterval,
 )
@@ -27,14 +26,6 @@ def test_an_idle_member_polls_less_often() -> None:
     assert interval.next_sleep_s(0.01, answered=True) <= POLL_INTERVAL_S, (
         "the normal interval resumes at the first change"
     )
-
-
-def test_only_an_idle_member_without_commits_on_a_responsive_machine_polls_least_often():
-    interval = PollInterval()
-    assert interval.next_sleep_s(0.0, answered=True, idle=True, quiet=True) == QUIET_INTERVAL_S
-    assert interval.next_sleep_s(0.0, answered=True, idle=True, quiet=False) == IDLE_INTERVAL_S
-    assert interval.next_sleep_s(0.1, answered=True, idle=True, quiet=True) < IDLE_INTERVAL_S
-    assert interval.next_sleep_s(0.0, answered=True, idle=False, quiet=True) == POLL_INTERVAL_S
 
 
 def test_polling_backs_off_until_the_server_responds() -> None:
@@ -56,8 +47,8 @@ def test_polling_takes_at_most_half_of_the_time(took: float) -> None:
     assert PollInterval().next_sleep_s(took, answered=True) >= took
 
 
-@given(st.floats(0, 10), st.booleans(), st.booleans())
-def test_the_pause_between_polls_is_never_long_enough_for_the_status_to_expire(took, idle, quiet):
-    pause = PollInterval().next_sleep_s(took, answered=True, idle=idle, quiet=quiet)
-    assert 0 <= pause <= max(POLL_INTERVAL_S, MAX_BUSY_PAUSE_S, QUIET_INTERVAL_S if idle else 0)
+@given(st.floats(0, 10), st.booleans())
+def test_the_pause_between_polls_is_never_long_enough_for_the_status_to_expire(took: float, idle: bool) -> None:
+    pause = PollInterval().next_sleep_s(took, answered=True, idle=idle)
+    assert 0 <= pause <= max(POLL_INTERVAL_S, MAX_BUSY_PAUSE_S, IDLE_INTERVAL_S if idle else 0)
     assert pause == 0 or took + pause + took < MAX_STATUS_AGE_S
