@@ -1,10 +1,12 @@
 """Measure how run time and memory use on the control host scale with the number of simulated hosts.
 
-Usage: python -m benchmarks.hosts [--hosts 10 50 100] [--repeat 3] [--delay 0.2] [--out bench-results/]
+Usage: python -m benchmarks.hosts [COMMIT] [--hosts 10 50 100] [--repeat 3] [--delay 0.2] [--out bench-results/]
 
 One real lab machine serves as the model for the simulated hosts (:mod:`benchmarks.simulated_hosts`). The real command
 line plans the whole book for them, and runs it twice up to notebook 02. Then the library alone runs the probes of
 notebooks 02 to 06 against answers recorded on real nodes (``tests/unit/answers``). Writes OUT/many.json.
+
+With COMMIT, it instead compares the command line with that commit's, for the largest number of hosts.
 """
 
 from __future__ import annotations
@@ -29,6 +31,7 @@ from typing import Any
 import paramiko
 import yaml
 
+from benchmarks.paired import in_order, ratio_of
 from benchmarks.simulated_hosts import MirroringResponder, ReplayResponder, simulate_hosts
 from swarmbook.base.calls import CallKind, read_calls
 from swarmbook.base.files import write_atomic
@@ -40,7 +43,7 @@ from swarmbook.ssh.keys import generate_key
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.cluster import Cluster
 from tests.unit.ssh.test_probe_answers import ANSWERS, probe_of
-from tools.lab import Lab, columns, describe_machine, interrupt, new_lab
+from tools.lab import Lab, checkout, columns, describe_machine, interrupt, new_lab
 
 #: The folders in tests/unit/answers that hold the recorded probe answers. Phases 02, 03, 04 and 06 run these probes on
 #: every node of an unchanged cluster.
@@ -52,7 +55,7 @@ PROBE_FOLDERS = ("disk", "engine", "swarm", "consul", "overlay")
 
 def _simulated_lab(like: Lab, endpoints: Sequence[tuple[int, str]]) -> Lab:
     """Return a lab with the generic provider whose hosts simulate the machine of the lab ``like``."""
-    lab = Lab(len(endpoints))
+    lab = Lab(len(endpoints), like.source)
     params = yaml.safe_load(lab.params.read_text("utf-8"))
     names = [f"h{at}" for at in range(1, len(endpoints) + 1)]
     params = {key: value for key, value in params.items() if not key.startswith("lab_")} | {
@@ -216,9 +219,26 @@ def describe_growth(few: Mapping[str, float], many: Mapping[str, float]) -> list
     ]
 
 
+def compare(commit: str, hosts: int, repeat: int, delay_s: float) -> None:
+    """Print the ratios of this checkout's times to those of a commit."""
+    with checkout(commit) as source, new_lab(1) as current, new_lab(1, source) as earlier:
+        rounds: dict[Lab, list[dict[str, float]]] = {current: [], earlier: []}
+        for like in rounds:
+            like.command("run", "--to", "02")
+        for number in range(repeat):
+            for like in in_order(list(rounds), number):
+                rounds[like].append(time_notebooks(like, hosts, delay_s))
+    rows = [["", "this checkout", commit, "ratio (95% interval)"]]
+    for name in ("plan_s", "first_s", "again_s", "commands"):
+        series = [[figures[name] for figures in own] for own in rounds.values()]
+        rows.append([name, *(f"{statistics.median(values):.1f}" for values in series), str(ratio_of(*series))])
+    print(columns(rows))
+
+
 def main(arguments: Sequence[str]) -> int:
     """Run the benchmark, and print how the times grow."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.hosts", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("commit", nargs="?", help="compare with this commit")
     parser.add_argument("--hosts", type=int, nargs="+", default=[10, 50, 100], metavar="N")
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds per host count (default: 3)")
     parser.add_argument(
@@ -229,6 +249,9 @@ def main(arguments: Sequence[str]) -> int:
     )
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, interrupt)
+    if options.commit:
+        compare(options.commit, max(options.hosts), options.repeat, options.delay)
+        return 0
     rows, results = [["hosts", *_COLUMNS.values()]], []
     about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "delay_s": options.delay, "repeat": options.repeat}
     with new_lab(1) as like:

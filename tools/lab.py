@@ -89,7 +89,7 @@ class Lab:
     """A lab with a unique name and project directory, which runs swarmbook from the checkout ``source``."""
 
     def __init__(self, nodes: int, source: Path = ROOT) -> None:
-        self.nodes, self.managers, self._source = nodes, managers_for(nodes), source
+        self.nodes, self.managers, self.source = nodes, managers_for(nodes), source
         self.name = f"bench-{secrets.token_hex(3)}"
         self.home = Path(tempfile.mkdtemp(prefix="swarmbook-bench-"))
         (self.home / "notebooks").symlink_to(source / "notebooks")
@@ -119,7 +119,7 @@ class Lab:
 
     def _execute(self, title: str, command: Sequence[str]) -> float:
         environment = {key: value for key, value in os.environ.items() if not key.startswith("SWARMBOOK_")}
-        environment["PYTHONPATH"] = str(self._source)
+        environment["PYTHONPATH"] = str(self.source)
         log = self.home / "output.txt"
         self.calls.write_text("")
         began = time.monotonic()
