@@ -76,6 +76,8 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
             lab.book(*arguments).expect(0)
 
     swarmbook("run")
+    # Only root may grant this role, because a replay does not create it.
+    swarmbook("sql", "--root", "CREATE ROLE gen_last; CREATE USER gen_zoe")
     swarmbook("backup")
     params = load_params(lab.home / lab.file())
     rng = random.Random(SEED)
@@ -95,12 +97,7 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
     print(report)  # noqa: T201 - the refusals by cause
     assert not report.failures, "\n".join(report.failures)
     with open_member(params, endpoint["writer"]["member"].partition("-")[2]) as writer:
-        for statement in (
-            "CREATE OR REPLACE ROLE gen_last",
-            "CREATE OR REPLACE USER gen_zoe",
-            "GRANT gen_last TO gen_zoe",
-        ):
-            writer.rows(statement)
+        writer.rows("GRANT gen_last TO gen_zoe")
         administer(writer, rng, _ADMINISTRATOR_STATEMENTS)
         # A statement that fails also uses a GTID, and release 0.4.0 accepts only a logged one as the target.
         writer.rows("CREATE OR REPLACE USER gen_end")
