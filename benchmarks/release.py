@@ -1,19 +1,21 @@
-"""Compare this checkout with a released commit: commands, write-only throughput, a replay and a backup.
+"""Compare this checkout with a released commit: a build, commands, write-only throughput, a replay and a backup.
 
-Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only commands run writes replay backup]
+Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only PART...]
 
 Each side builds its own lab of three nodes. Both labs keep running, and the measurements alternate between them.
 The replay time is the time of `restore --only` to the last commit, minus that of the same restore without a target.
+The builds run last and one at a time. They are warm only if the images of both sides exist already.
 """
 
 from __future__ import annotations
 
 import argparse
-import contextlib
 import secrets
 import signal
 import statistics
 from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TypeVar
 
 import yaml
 
@@ -24,6 +26,7 @@ from benchmarks.paired import alternate, ratio_of
 from benchmarks.sizing import sysbench, write_client_files
 from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
 
+Side = TypeVar("Side")
 _ROWS = 10_000
 _BACKUP_GB = 0.3
 _PARAMS = {
@@ -33,7 +36,7 @@ _PARAMS = {
     "mariadb_sizing": "auto",
     "mariadb_password_plugin": "mysql_native_password",
 }
-_PARTS = ("commands", "run", "writes", "replay", "backup")
+_PARTS = ("build", "commands", "run", "writes", "replay", "backup")
 
 
 def _update_params(lab: Lab, **changes: object) -> None:
@@ -46,6 +49,11 @@ def _build(lab: Lab) -> None:
     with open_lab(lab):
         write_client_files(lab)
     sysbench(lab.home, _ROWS, "prepare")
+
+
+def _measure_build(source: Path) -> float:
+    with new_lab(3, source) as lab:
+        return lab.run()
 
 
 def _measure_writes(lab: Lab) -> float:
@@ -82,13 +90,41 @@ def _measure_replay(lab: Lab, gtid: str) -> float:
     return restore("--to", gtid) - restore()
 
 
-def _compare(title: str, labs: Sequence[Lab], repeat: int, measure: Callable[[Lab], float]) -> list[str]:
-    """Measure both labs in alternating order, and return a row with their medians, ranges and ratio."""
-    values = alternate(labs, repeat, measure)
+def _compare(title: str, sides: Sequence[Side], repeat: int, measure: Callable[[Side], float]) -> list[str]:
+    """Measure both sides in alternating order, and return a row with their medians, ranges and ratio."""
+    values = alternate(sides, repeat, measure)
     cells = [f"{statistics.median(series):.2f} ({min(series):.2f} to {max(series):.2f})" for series in values]
     row = [title, *cells, str(ratio_of(*values))]
     print("; ".join(row), flush=True)
     return row
+
+
+def _compare_labs(labs: Sequence[Lab], parts: Sequence[str], repeat: int, transactions: int) -> list[list[str]]:
+    """Build both labs, and return the rows of the parts that need a running cluster."""
+    for lab in labs:
+        _build(lab)
+    rows = []
+    if "commands" in parts:
+        commands: dict[str, Callable[[Lab], float]] = {
+            "sql": lambda lab: lab.command("sql", "SELECT 1"),
+            "status": lambda lab: lab.command("status"),
+            "the README's Python": _measure_readme_example,
+        }
+        rows += [_compare(f"{name}, seconds", labs, 3 * repeat, run) for name, run in commands.items()]
+    if "run" in parts:
+        rows.append(_compare("repeat run, seconds", labs, 2 * repeat, Lab.run))
+    if "writes" in parts:
+        # These rounds are short and vary most.
+        rows.append(_compare("write-only transactions per second", labs, 3 * repeat, _measure_writes))
+    if "replay" in parts:
+        gtids = {lab: _archive_transactions(lab, transactions) for lab in labs}
+        rows.append(_compare("replay, seconds", labs, repeat, lambda lab: _measure_replay(lab, gtids[lab])))
+    if "backup" in parts:
+        for lab in labs:
+            with open_lab(lab) as (book, machines):
+                insert_rows(book, machines, _BACKUP_GB)
+        rows.append(_compare("backup, seconds", labs, repeat, _measure_backup))
+    return rows
 
 
 def main() -> None:
@@ -101,32 +137,13 @@ def main() -> None:
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, interrupt)
     rows = [["", "this checkout", options.commit, "ratio (95% interval)"]]
-    with contextlib.ExitStack() as stack:
-        source = stack.enter_context(checkout(options.commit))
-        labs = [stack.enter_context(new_lab(3, folder)) for folder in (ROOT, source)]
-        for lab in labs:
-            _build(lab)
-        if "commands" in options.only:
-            commands: dict[str, Callable[[Lab], float]] = {
-                "sql": lambda lab: lab.command("sql", "SELECT 1"),
-                "status": lambda lab: lab.command("status"),
-                "the README's Python": _measure_readme_example,
-            }
-            rows += [_compare(f"{name}, seconds", labs, 3 * options.repeat, run) for name, run in commands.items()]
-        if "run" in options.only:
-            rows.append(_compare("repeat run, seconds", labs, 2 * options.repeat, Lab.run))
-        if "writes" in options.only:
-            # These rounds are short and vary most.
-            rows.append(_compare("write-only transactions per second", labs, 3 * options.repeat, _measure_writes))
-        if "replay" in options.only:
-            gtids = {lab: _archive_transactions(lab, options.transactions) for lab in labs}
-            rows.append(_compare("replay, seconds", labs, options.repeat, lambda lab: _measure_replay(lab, gtids[lab])))
-        if "backup" in options.only:
-            for lab in labs:
-                with open_lab(lab) as (book, machines):
-                    insert_rows(book, machines, _BACKUP_GB)
-            rows.append(_compare("backup, seconds", labs, options.repeat, _measure_backup))
-        print(columns(rows))
+    with checkout(options.commit) as source:
+        if set(options.only) != {"build"}:
+            with new_lab(3) as current, new_lab(3, source) as released:
+                rows += _compare_labs((current, released), options.only, options.repeat, options.transactions)
+        if "build" in options.only:
+            rows.append(_compare("warm build, seconds", (ROOT, source), options.repeat, _measure_build))
+    print(columns(rows))
 
 
 if __name__ == "__main__":

@@ -40,10 +40,10 @@ class LabPair:
         self.first.ensure_built()
         self.first.book("backup").expect(0)  # creates the backup password that the second lab's parameters refer to
         self.second.ensure_built()
-        (self.second.folder / "secrets" / "galera-password").write_text(self.first.secret("galera-password"))
         self.connect()
 
     def connect(self):
+        (self.second.folder / "secrets" / "galera-password").write_text(self.first.secret("galera-password"))
         api = self.first.docker.api
         # A subnet from Docker's default pools may already be in use inside a node, by its own docker_gwbridge.
         ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=f"100.64.{secrets.randbelow(256)}.0/24")])
