@@ -34,7 +34,8 @@ _SET_BY_THE_RUN = ("cluster", "confirm")
 class ExtendedParams(Params):
     """The built-in parameters, plus the values of the parameters that the user's notebooks declare."""
 
-    model_config = ConfigDict(frozen=True, strict=True, extra="allow")
+    # Most commands never use this model, and building it would slow their start.
+    model_config = ConfigDict(frozen=True, strict=True, extra="allow", defer_build=True)
 
 
 def read_user_notebook(reference: str) -> UserNotebook:
