@@ -1,8 +1,8 @@
 """Compare this checkout with a released commit: a build, commands, write-only throughput, a replay and a backup.
 
-Usage: python -m benchmarks.release COMMIT [--repeat 3] [--transactions 100000] [--only PART...]
+Usage: python -m benchmarks.release COMMIT [--nodes 3] [--repeat 3] [--transactions 100000] [--only PART...]
 
-Each side builds its own lab of three nodes. Both labs keep running, and the measurements alternate between them.
+Each side builds its own lab. Both labs keep running, and the measurements alternate between them.
 The replay time is the time of `restore --only` to the last commit, minus that of the same restore without a target.
 The builds run last and one at a time. They are warm only if the images of both sides exist already.
 """
@@ -10,6 +10,7 @@ The builds run last and one at a time. They are warm only if the images of both 
 from __future__ import annotations
 
 import argparse
+import functools
 import secrets
 import signal
 import statistics
@@ -51,8 +52,8 @@ def _build(lab: Lab) -> None:
     sysbench(lab.home, _ROWS, "prepare")
 
 
-def _measure_build(source: Path) -> float:
-    with new_lab(3, source) as lab:
+def _measure_build(nodes: int, source: Path) -> float:
+    with new_lab(nodes, source) as lab:
         return lab.run()
 
 
@@ -76,9 +77,12 @@ def _archive_transactions(lab: Lab, count: int) -> str:
     """Take a backup, commit and archive the transactions, and return the GTID of the last one."""
     lab.command("sql", "CREATE TABLE small (id INT PRIMARY KEY)")
     lab.command("backup")
+    # These commits are not timed.
+    lab.command("sql", "--root", "SET GLOBAL sync_binlog = 0")
     sysbench(lab.home, _ROWS, "run", "--threads=16", "--time=0", f"--events={count}", workload="oltp_insert")
+    lab.command("sql", "--root", "SET GLOBAL sync_binlog = 1")
     with open_lab(lab) as (book, _):
-        gtid = str(book.sql("SELECT WSREP_LAST_SEEN_GTID()").iloc[0, 0])
+        gtid = str(book.sql("SELECT CAST(WSREP_LAST_SEEN_GTID() AS CHAR)").iloc[0, 0])
     lab.command("archive")
     return gtid
 
@@ -131,6 +135,7 @@ def main() -> None:
     """Print the medians, their ranges and their ratios."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.release", description=(__doc__ or "").splitlines()[0])
     parser.add_argument("commit", help="the released commit")
+    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="nodes per lab (default: 3)")
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds (default: 3)")
     parser.add_argument("--transactions", type=int, default=100_000, metavar="N", help="to replay (default: 100000)")
     parser.add_argument("--only", nargs="+", choices=_PARTS, default=_PARTS)
@@ -139,10 +144,11 @@ def main() -> None:
     rows = [["", "this checkout", options.commit, "ratio (95% interval)"]]
     with checkout(options.commit) as source:
         if set(options.only) != {"build"}:
-            with new_lab(3) as current, new_lab(3, source) as released:
+            with new_lab(options.nodes) as current, new_lab(options.nodes, source) as released:
                 rows += _compare_labs((current, released), options.only, options.repeat, options.transactions)
         if "build" in options.only:
-            rows.append(_compare("warm build, seconds", (ROOT, source), options.repeat, _measure_build))
+            build = functools.partial(_measure_build, options.nodes)
+            rows.append(_compare("warm build, seconds", (ROOT, source), options.repeat, build))
     print(columns(rows))
 
 
