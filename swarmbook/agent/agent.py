@@ -125,7 +125,7 @@ class Agent:
     def _sleep(self, seconds: float, *, view: object, state: object, wake_on_change: bool) -> None:
         """Sleep until the next poll. With ``wake_on_change``, run cheap checks meanwhile and return on a change.
 
-        ``view`` and ``state`` are the versions of the files that the server rewrites when these change.
+        ``view`` and ``state`` are the versions of the saved view and of the server's status file before the last poll.
         """
         deadline = time.monotonic() + seconds
         last_change = self.publisher.last_change

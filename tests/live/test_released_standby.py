@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from .conftest import until
-from .production import WRITER, archived, outside_servers, parameters, repository
+from .production import WRITER, archived, parameters, repository
 from .releases import Release
-from .test_released_production import as_root, member_image
+from .test_released_production import as_root, member_image, outside  # noqa: F401 - a fixture
 from .test_standby import LabPair, rows, takes_writes, write
 from .writer import SQL, ask
 
@@ -19,13 +19,7 @@ SMALL = {"swarm_managers": 1, "mariadb_port": SQL, "wait_timeout": 240, "archive
 
 
 @pytest.fixture(scope="module")
-def outside(docker_engine, tmp_path_factory):
-    with outside_servers(docker_engine, tmp_path_factory.mktemp("outside")) as servers:
-        yield servers
-
-
-@pytest.fixture(scope="module")
-def released(outside, make_lab, tmp_path_factory):
+def released(outside, make_lab, tmp_path_factory):  # noqa: F811
     """Both clusters with the rows 1 to 3, and a kit of the source. ``gtid`` is the GTID before row 3."""
     near = make_lab([NEAR], **parameters(outside) | SMALL)
     far = make_lab(
@@ -100,7 +94,7 @@ def test_the_released_records_verify_together_with_the_new_ones(released):
         lab.swarmbook("audit", f"runs/{lab.name}").expect(0)
 
 
-def test_the_released_kit_restores_the_commits_of_both_versions(released, outside, make_lab):
+def test_the_released_kit_restores_the_commits_of_both_versions(released, outside, make_lab):  # noqa: F811
     archived(released.near)
     released.pair.close()
     for lab in (released.far, released.near):

@@ -76,7 +76,7 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
             lab.book(*arguments).expect(0)
 
     swarmbook("run")
-    # Only root may grant this role, because a replay does not create it.
+    # Create the role before the backup. A replay that created it would become its admin, and could then grant it.
     swarmbook("sql", "--root", "CREATE ROLE gen_last; CREATE USER gen_zoe")
     swarmbook("backup")
     params = load_params(lab.home / lab.file())

@@ -87,7 +87,7 @@ def agent_config(
         "disable_update_check": True,
         # Prometheus (phase 24) scrapes every few seconds, with a token. Metrics expire after a minute.
         "telemetry": {"prometheus_retention_time": "60s", "disable_hostname": True},
-        # The default of 5 saves CPU time, but the writer's name would fail for five times as long after a leader is lost.
+        # The default of 5 saves CPU time, but slows the election of a leader. The writer's name depends on that leader.
         "performance": {"raft_multiplier": 1},
     }
     if role == "server":
