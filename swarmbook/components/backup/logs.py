@@ -12,7 +12,7 @@ from swarmbook.model.archive import Span
 from swarmbook.model.gtids import highest_seqno, replicated_gtids
 from swarmbook.model.pitr import parse_target
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.probe import Facts, Probe, line, number, word
+from swarmbook.ssh.probe import SHELL_PROLOGUE, Facts, Probe, line, number, word
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _PATH_PATTERN = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
@@ -87,16 +87,27 @@ def cluster_replicated_gtids(members: Mapping[str, Member]) -> str:
     return replicated_gtids(",".join(log.replicated_gtids for log in logs), logs[0].source) if logs else ""
 
 
-def _exec_prefix(container: str) -> list[str]:
-    return ["docker", "exec", "--interactive", container] if container else []
+#: Runs a whole script with one `docker exec`, which takes longer than the queries. A failed script prints no facts.
+_IN_CONTAINER_SCRIPT = """in_container() { docker exec --interactive @{container} sh -c 'eval "$(cat)"' <<'SCRIPT'
+@!{script}
+SCRIPT
+}
+facts=$(in_container) || exit @{failure}
+printf '%s\\n' "$facts\""""
 
 
-def _client_command(container: str) -> Script:
+def _with_client(container: str, script: Script, *, may_fail: bool = False) -> Script:
+    """Give a probe's script the client ``q``, and run it in a member's container or, without one, in the scheduler.
+
+    Args:
+        may_fail: If the container has stopped, print no facts instead of failing.
+    """
     login = "--user=root" if container else f"--defaults-file={SCHEDULER_LOGIN}"
+    script = sh('q() { mariadb @{login} --batch --skip-column-names "$@"; }\n@!{script}', login=login, script=script)
+    if not container:
+        return script
     return sh(
-        'q() { @{inside} mariadb @{login} --batch --skip-column-names "$@"; }',
-        inside=_exec_prefix(container),
-        login=login,
+        _IN_CONTAINER_SCRIPT, container=container, script=Script(SHELL_PROLOGUE + script), failure=0 if may_fail else 1
     )
 
 
@@ -114,22 +125,19 @@ def position_probe(container: str, *, wait: bool = False) -> Probe[BinlogPositio
     With ``wait``, the member first applies everything that the cluster has committed.
     """
     script = sh(
-        """@!{client}
-q -e @{sql} </dev/null | as said
+        """q -e @{sql} </dev/null | as said
 q -e 'SHOW BINARY LOGS' </dev/null 2>/dev/null | sed -n '1s/\\t.*//p' | @!{before} | as oldest
-@{inside} stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
-        client=_client_command(container),
+stat -c %Y @{unlogged} 2>/dev/null | as unlogged""",
         sql=_POSITION_SQL.format(wait=int(wait)),
         before=_PRECEDING_GTIDS,
-        inside=_exec_prefix(container),
         unlogged=str(FOLDER / UNLOGGED_FILE),
     )
-    return Probe(script, parse_position)
+    return Probe(_with_client(container, script, may_fail=True), parse_position)
 
 
 def parse_position(facts: Facts) -> BinlogPosition | None:
     """Parse the output of :func:`position_probe`, or raise ValueError if it is malformed."""
-    values = {key: value for key, _, value in (each.partition("\t") for each in facts["said"] if each)}
+    values = {key: value for key, _, value in (each.partition("\t") for each in facts.get("said", ()) if each)}
     if values.get("on") != "1":
         return BinlogPosition(False) if "on" in values else None
     if not values["wsrep_cluster_state_uuid"]:  # The member has not joined a cluster yet.
@@ -166,8 +174,7 @@ class Log:
 #: The flush is LOCAL, because Galera would otherwise rotate the logs of all members. A member can have more logs than
 #: fit in a probe's output, so the script searches backwards for the first needed log and prints a limited number from
 #: there.
-_LIST_LOGS_SCRIPT = """@!{client}
-[ @{rotate} = 0 ] || q -e 'FLUSH LOCAL BINARY LOGS' </dev/null || exit 1
+_LIST_LOGS_SCRIPT = """[ @{rotate} = 0 ] || q -e 'FLUSH LOCAL BINARY LOGS' </dev/null || exit 1
 all=$(q -e 'SHOW BINARY LOGS' </dev/null) || exit 1
 needed=$(echo "$all" | cut -f 1 | tac | @!{before} 2>/dev/null | awk -F '\\t' -v domain=@{domain} -v after=@{after} '
     { last = 0; count = split($2, gtids, /[^0-9-]+/)
@@ -183,17 +190,15 @@ def binlogs_probe(container: str, domain: int, after: int, *, rotate: bool = Tru
 
     With ``rotate``, the current log is closed first, so that it can be archived.
     """
-    client = _client_command(container)
     script = sh(
         _LIST_LOGS_SCRIPT,
-        client=client,
         rotate=int(rotate),
         before=_PRECEDING_GTIDS,
         domain=domain,
         after=after,
         most=_MAX_LOGS,
     )
-    return Probe(script, parse_binlogs)
+    return Probe(_with_client(container, script), parse_binlogs)
 
 
 def parse_binlogs(facts: Facts) -> tuple[Log, ...]:
@@ -207,10 +212,9 @@ def parse_binlogs(facts: Facts) -> tuple[Log, ...]:
 
 #: Hashes the second in which a transaction began, and its rows unless they are many. These are the same in every
 #: member's log, apart from the order of the rows. mariadb-binlog requires a start position for each domain in the log.
-_FINGERPRINT_SCRIPT = r"""@!{client}
-others=$(echo @{name} | @!{before} | cut -f 2 | tr -d '[]' | tr , '\n' | grep -v -e '^$' -e @{own_domain} |
+_FINGERPRINT_SCRIPT = r"""others=$(echo @{name} | @!{before} | cut -f 2 | tr -d '[]' | tr , '\n' | grep -v -e '^$' -e @{own_domain} |
     sort -t - -k 3,3nr | sort -s -u -t - -k 1,1 | tr '\n' ,)
-text=$(@{inside} env TZ=UTC mariadb-binlog --no-defaults --verbose --base64-output=decode-rows --skip-annotate-row-events \
+text=$(TZ=UTC mariadb-binlog --no-defaults --verbose --base64-output=decode-rows --skip-annotate-row-events \
     --skip-gtid-strict-mode --do-domain-ids=@{domain} --start-position="$others"@{start} --stop-position=@{stop} @{path} </dev/null |
     LC_ALL=C awk '/^# End of log file/ { done = 1 }
         /^#[0-9].*\t(Table_map|Query)/ && !time { time = $1 " " $2 }
@@ -224,17 +228,17 @@ def fingerprint_probe(member: Member, name: str, number: int) -> Probe[str]:
     log = member.log
     script = sh(
         _FINGERPRINT_SCRIPT,
-        client=_client_command(member.container),
         name=name,
         before=_PRECEDING_GTIDS,
         own_domain=f"^{log.domain}-",
-        inside=_exec_prefix(member.container),
         domain=log.domain,
         start=f"{log.source}-{number - 1}",
         stop=f"{log.source}-{number}",
         path=f"{log.folder}/{name}",
     )
-    return Probe(script, lambda facts: word("".join(facts.get("fingerprint", ()))))
+    return Probe(
+        _with_client(member.container, script, may_fail=True), lambda facts: word("".join(facts.get("fingerprint", ())))
+    )
 
 
 def logs_for_gap(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
@@ -264,7 +268,7 @@ def log_sizes_probe(container: str, keep_from: str = "") -> Probe[dict[str, int]
     sql = "SHOW BINARY LOGS"
     if keep_from:
         sql = f"PURGE BINARY LOGS TO '{keep_from}'; {sql}"
-    script = sh("@!{client}\nq -e @{sql} </dev/null 2>&1 | as sizes", client=_client_command(container), sql=sql)
+    script = _with_client(container, sh("q -e @{sql} </dev/null 2>&1 | as sizes", sql=sql))
 
     def read(facts: Facts) -> dict[str, int]:
         rows = [each.split("\t") for each in facts["sizes"]]
