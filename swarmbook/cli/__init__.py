@@ -72,7 +72,7 @@ _SYNONYMS = {
 
 #: The commands that always run notebooks. They start the fork server early, so that the fork server and this process
 #: import their modules in parallel.
-_NOTEBOOK_COMMANDS = ("rebuild", "replace", "restore", "run", "scale", "verify")
+_NOTEBOOK_COMMANDS = ("backup", "rebuild", "replace", "restore", "run", "scale", "verify")
 
 
 class _LazyCommands(MutableMapping[str, click.Command]):
