@@ -11,7 +11,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import endpoint_addresses
-from swarmbook.components.galera.agents import AgentStatus, agent_status_probe
+from swarmbook.components.galera.agents import AgentStatus, agent_request, agent_status_probe, parse_agent_status
 from swarmbook.components.galera.lost_names import nodes_lacking_names, repair_command
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.probe import Member, member_probe
@@ -143,6 +143,20 @@ def node_status_probe(name: str) -> Probe[NodeStatus]:
     return Probe(_STATUS_SCRIPT, lambda facts: parse_node_status(name, facts))
 
 
+#: Asks the server and the agent with one `docker exec`, which takes longer than both requests.
+_SERVER_AND_AGENT_SCRIPT = r"""answers=$(docker exec "$c" sh -c @{requests} 2>/dev/null)
+printf '%s\n' "$answers" | sed '/^agent /d' | as wsrep
+printf '%s\n' "$answers" | sed -n 's/^agent //p' | as says
+echo "$c" | as container"""
+
+
+def member_and_agent_probe(params: Params, node: str) -> Probe[tuple[Member, AgentStatus | None]]:
+    """Return the probe for a node's member, and for its agent's status if the agent responds."""
+    requests = sh("galera-status; printf 'agent '; @!{agent}", agent=agent_request())
+    member = member_probe(params, node, transfer=False, status=sh(_SERVER_AND_AGENT_SCRIPT, requests=requests))
+    return Probe(member.script, lambda facts: (member.read(facts), parse_agent_status(facts)))
+
+
 def _with_member(row: NodeStatus, member: Member) -> NodeStatus:
     row = replace(row, waiting=member.waiting)
     if member.wsrep is None:
@@ -169,8 +183,8 @@ def status(book: Book) -> list[NodeStatus]:
             row = host.ask(node_status_probe(host.name), quiet=True)
             if host.name not in members:
                 return replace(row, galera=GaleraState.NOT_WANTED)
-            row = _with_member(row, host.ask(member_probe(book.params, host.name, transfer=False), quiet=True))
-            agent_status = host.ask(agent_status_probe(book.params, host.name), quiet=True)
+            member, agent_status = host.ask(member_and_agent_probe(book.params, host.name), quiet=True)
+            row = _with_member(row, member)
             if agent_status is None and row.serves:
                 # Ask again with a longer timeout, because the node may only be busy.
                 retry = agent_status_probe(book.params, host.name, _AGENT_RETRY_S)

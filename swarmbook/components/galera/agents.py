@@ -16,7 +16,7 @@ from swarmbook.components.galera.members import (
     service_name,
 )
 from swarmbook.params import Params
-from swarmbook.ssh.commands import sh
+from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, name, number
 
@@ -97,13 +97,19 @@ class AgentStatus:
 _SCRIPT = """@!{find}
 [ -n "$c" ] || exit 0
 echo "$c" | as container
-docker exec "$c" curl -s -m @{seconds} http://127.0.0.1:@{port}/ 2>/dev/null | as says"""
+docker exec "$c" @!{request} 2>/dev/null | as says"""
+_RESPONSE_TIMEOUT_S = 3
 
 
-def agent_status_probe(params: Params, node: str, within_s: int = 3) -> Probe[AgentStatus | None]:
+def agent_request(within_s: int = _RESPONSE_TIMEOUT_S) -> Script:
+    """Build the command that prints an agent's status as one line of JSON, in the member's container."""
+    return sh("curl -s -m @{seconds} http://127.0.0.1:@{port}/", seconds=within_s, port=AGENT_PORT)
+
+
+def agent_status_probe(params: Params, node: str, within_s: int = _RESPONSE_TIMEOUT_S) -> Probe[AgentStatus | None]:
     """Build a probe for the agent on a node. The probe returns None if no member's agent responds there in time."""
     find = find_container(service_name(params, node))
-    return Probe(sh(_SCRIPT, find=find, seconds=within_s, port=AGENT_PORT), parse_agent_status)
+    return Probe(sh(_SCRIPT, find=find, request=agent_request(within_s)), parse_agent_status)
 
 
 def parse_agent_status(facts: Facts) -> AgentStatus | None:
@@ -179,7 +185,7 @@ def ask_agents(
     nodes = unresponsive = list(book.ready(book.params.members()))
     statuses: dict[str, AgentStatus | None] = {}
     # Before failing, ask again with a longer timeout, so that an agent on a busy node is not reported as missing.
-    for within_s in (3, min(30, book.params.wait_timeout)):
+    for within_s in (_RESPONSE_TIMEOUT_S, min(30, book.params.wait_timeout)):
         statuses |= book.fleet.each(partial(ask, within_s), unresponsive)
         unresponsive = [name for name in nodes if statuses[name] is None]
         agents = {name: status for name, status in statuses.items() if status is not None}

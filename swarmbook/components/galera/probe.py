@@ -20,7 +20,7 @@ from swarmbook.components.galera.sizing import Machine
 from swarmbook.model.health import ClusterStatus, GaleraState
 from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
-from swarmbook.ssh.commands import sh
+from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, number, word
 
 __all__ = ["Galera", "Member", "Position", "Wsrep", "member_probe", "no_serving_member_error", "read_wsrep"]
@@ -190,15 +190,23 @@ running=$(echo "$found" | grep -E '^[^ ]+ (running|paused) ' | head -n 1)
 c=${running%% *}
 [ -n "$c" ] || { { @!{holder}; } | as port; exit 0; }
 echo "$running" | sed 's/.*(\\(.*\\))$/\\1/' | as running
-docker exec "$c" galera-status 2>/dev/null | as wsrep
+@!{status}
 @!{log}
 [ ! -e "$d/bootstrap.used" ] || [ -e "$d/bootstrapped" ] || docker exec "$c" galera-script 2>/dev/null | as script
 """
+_STATUS_SCRIPT = sh('docker exec "$c" galera-status 2>/dev/null | as wsrep')
 _LOG_SCRIPT = 'docker logs --timestamps "$c" 2>&1 | head -n 800 | grep -E @{milestones} | cut -c1-180 | as log'
 
 
 def member_probe(
-    params: Params, node: str, *, image: bool = True, spec: str = "", port: bool = True, transfer: bool = True
+    params: Params,
+    node: str,
+    *,
+    image: bool = True,
+    spec: str = "",
+    port: bool = True,
+    transfer: bool = True,
+    status: Script = _STATUS_SCRIPT,
 ) -> Probe[Member]:
     """Build a probe for the state of the member on a node.
 
@@ -207,6 +215,7 @@ def member_probe(
         spec: The specification hash on its service. Copied to the result.
         port: Whether to check for another process on the published port.
         transfer: Whether to read the last state transfer from its log.
+        status: The script that prints the fact ``wsrep`` for the container ``$c``.
     """
     service = service_name(params, node)
     script = sh(
@@ -216,6 +225,7 @@ def member_probe(
         # Check the port only on request, because not every phase declares the parameter mariadb_port. The parameter is
         # 0 if the port is not published.
         holder=port_owner_script(params.mariadb_port, service) if port and params.mariadb_port else sh("true"),
+        status=status,
         log=sh(_LOG_SCRIPT, milestones=_STARTUP_LOG_PATTERN) if transfer else sh("true"),
     )
     return Probe(script, lambda facts: read_member(facts, image=image, spec=spec), shown={"wsrep": ""})
