@@ -219,12 +219,13 @@ text=$(TZ=UTC mariadb-binlog --no-defaults --verbose --base64-output=decode-rows
     LC_ALL=C awk '/^# End of log file/ { done = 1 }
         /^#[0-9].*\t(Table_map|Query)/ && !time { time = $1 " " $2 }
         /^### / { rows[++count] = $0; if (count > 5000) { count = 0; done = 1; exit } }
-        END { if (done) print "began", time; for (i = 1; done && i <= count; i++) print rows[i] }')
-[ -z "$text" ] || printf '%s\n' "$text" | LC_ALL=C sort | sha256sum | cut -c 1-16 | as fingerprint"""
+        END { if (done) print "began", time; for (i = 1; done && i <= count; i++) print rows[i] }' |
+    LC_ALL=C sort) || text=
+[ -z "$text" ] || printf '%s\n' "$text" | sha256sum | cut -c 1-16 | as fingerprint"""
 
 
 def fingerprint_probe(member: Member, name: str, number: int) -> Probe[str]:
-    """Build a probe for the fingerprint of a transaction in the log ``name``. It is empty if the log is unreadable."""
+    """Build a probe for the fingerprint of a transaction in the log ``name``. It is empty if it cannot be computed."""
     log = member.log
     script = sh(
         _FINGERPRINT_SCRIPT,
