@@ -24,10 +24,10 @@ from swarmbook.components.backup.repository import (
 from swarmbook.components.backup.scheduler import STATUS
 from swarmbook.components.backup.services import backup_stack, metrics_folder, node_repository, stack_document
 from swarmbook.components.galera.members import (
+    client_command,
     find_container,
     member_name,
     service_name,
-    sql_command,
 )
 from swarmbook.components.galera.root_session import run_as_root
 from swarmbook.components.galera.users import NATIVE, Logins, logins_probe, password_hash
@@ -293,7 +293,8 @@ def _required_privileges(params: Params) -> tuple[str, ...]:
 
 
 def _privileges_probe(container: str) -> Probe[frozenset[str]]:
-    script = sh("@!{query} | as privileges", query=sql_command(container, _PRIVILEGES_QUERY))
+    query = client_command("--skip-column-names", "-e", _PRIVILEGES_QUERY, container=container)
+    script = sh("@!{query} | as privileges", query=query)
     return Probe(script, lambda facts: frozenset(line(name) for name in facts["privileges"] if name))
 
 
