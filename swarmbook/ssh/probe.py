@@ -72,6 +72,11 @@ class Refused(WorldError):
 Facts = Mapping[str, Sequence[str]]
 
 
+def with_prologue(script: Script) -> Script:
+    """Define the shell function ``as`` before a probe's script."""
+    return Script(SHELL_PROLOGUE + script)
+
+
 class WithoutOutput(str):
     """A command in :attr:`Probe.shown` whose output is not known to be safe. A transcript shows only the command."""
 
@@ -104,7 +109,7 @@ class Probe(Generic[T]):
     @property
     def command(self) -> Script:
         """The complete script that runs on the host."""
-        return Script(SHELL_PROLOGUE + self.script)
+        return with_prologue(self.script)
 
     def answer(self, output: str, host: str) -> T:
         """Parse a host's output.

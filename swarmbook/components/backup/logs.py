@@ -12,7 +12,7 @@ from swarmbook.model.archive import Span
 from swarmbook.model.gtids import highest_seqno, replicated_gtids
 from swarmbook.model.pitr import parse_target
 from swarmbook.ssh.commands import Script, sh
-from swarmbook.ssh.probe import SHELL_PROLOGUE, Facts, Probe, line, number, word
+from swarmbook.ssh.probe import Facts, Probe, line, number, with_prologue, word
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _PATH_PATTERN = re.compile(r"(?:/[A-Za-z0-9_][A-Za-z0-9_.-]*)+")
@@ -106,9 +106,7 @@ def _with_client(container: str, script: Script, *, may_fail: bool = False) -> S
     script = sh('q() { mariadb @{login} --batch --skip-column-names "$@"; }\n@!{script}', login=login, script=script)
     if not container:
         return script
-    return sh(
-        _IN_CONTAINER_SCRIPT, container=container, script=Script(SHELL_PROLOGUE + script), failure=0 if may_fail else 1
-    )
+    return sh(_IN_CONTAINER_SCRIPT, container=container, script=with_prologue(script), failure=0 if may_fail else 1)
 
 
 _POSITION_SQL = (
