@@ -143,7 +143,7 @@ def node_status_probe(name: str) -> Probe[NodeStatus]:
     return Probe(_STATUS_SCRIPT, lambda facts: parse_node_status(name, facts))
 
 
-#: Asks the server and the agent with one `docker exec`, which takes longer than both requests.
+#: Asks the server and the agent with one `docker exec`, because starting it takes longer than both requests.
 _SERVER_AND_AGENT_SCRIPT = r"""answers=$(docker exec "$c" sh -c @{requests} 2>/dev/null)
 printf '%s\n' "$answers" | sed '/^agent /d' | as wsrep
 printf '%s\n' "$answers" | sed -n 's/^agent //p' | as says

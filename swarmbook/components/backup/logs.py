@@ -223,7 +223,7 @@ text=$(TZ=UTC mariadb-binlog --no-defaults --verbose --base64-output=decode-rows
 
 
 def fingerprint_probe(member: Member, name: str, number: int) -> Probe[str]:
-    """Build a probe for the fingerprint of a transaction in the log ``name``. It is empty if it cannot be computed."""
+    """Build a probe for the fingerprint of a transaction in the log ``name``. The result is empty after a failure."""
     log = member.log
     script = sh(
         _FINGERPRINT_SCRIPT,

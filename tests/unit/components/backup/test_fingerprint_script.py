@@ -2,9 +2,14 @@
 
 import hashlib
 import os
+import shutil
 import subprocess
 
+import pytest
+
 from swarmbook.components.backup.logs import BinlogPosition, Member, fingerprint_probe
+
+pytestmark = pytest.mark.skipif(not shutil.which("sha256sum"), reason="needs sha256sum")
 
 DECODED_LOG = "#270104 10:00:00 server id 7\tQuery\n### b\n### a\n# End of log file\n"
 
