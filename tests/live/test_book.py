@@ -737,14 +737,14 @@ def test_adding_a_node_leaves_the_others_unchanged(lab: Lab) -> None:
     lab.swarmbook("run", "--plan", "four.json").expect(0, "applying the plan sha256:")
     assert containers(lab, NODES) == before
     assert (lab.folder / "known_hosts").read_text().startswith(known)
-    changed = {}
-    for notebook in sorted(lab.runs[-1].glob("*.ipynb")):
-        for step in steps(notebook):
-            if step["changes"]:
-                summary = step["text"].splitlines()[0]
-                changed[notebook.name[:2]] = summary
-                assert not re.search(r"\bsw[123]: ", summary), f"{notebook.name}: {summary}"
-    assert set(changed) == {"01", "02", "03", "04", "06", "07"}, changed
+    changes = [
+        (notebook.name[:2], change["host"], change["action"])
+        for notebook in lab.runs[-1].glob("*.ipynb")
+        for step in steps(notebook)
+        for change in step["changes"]
+    ]
+    assert {number for number, _, _ in changes} == {"01", "02", "03", "04", "06", "07"}, changes
+    assert {action for _, host, action in changes if host in NODES} == {"list-members"}, changes
     node = json.loads(lab.machine("sw1").sh("docker node inspect sw4"))[0]
     assert (node["Spec"]["Role"], node["Status"]["State"]) == ("worker", "ready")
     services = lab.machine("sw4").sh("docker ps --format '{{.Label \"com.docker.swarm.service.name\"}}'").split()
