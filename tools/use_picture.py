@@ -1,6 +1,6 @@
 """Draw docs/use.svg, the README's first picture: an application during a killed writer and a planned switchover.
 
-Usage: python tools/use_picture.py PARAMS     (a running lab with the endpoint: swarmbook run PARAMS --only 20)
+Usage: python tools/use_picture.py PARAMS     (a running lab with `with_endpoint: true`)
 
 It injects the faults, verifies the acknowledged commits on every member, and prints the figures. Nothing else should
 run meanwhile.

@@ -51,7 +51,7 @@ def drill(params: Params, fault: str | None, seed: int | None, route: str | None
     docs/failure-behaviour.md.
 
     The drill requires the endpoint, which is the proxy that routes all writes to one member. To deploy the endpoint,
-    run `swarmbook run PARAMS --only 20`.
+    set `with_endpoint: true` and run `swarmbook run PARAMS`.
     """
     from swarmbook.components.preconditions import require_lab
 

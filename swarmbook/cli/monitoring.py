@@ -49,8 +49,8 @@ def metrics(params: Params, as_json: bool) -> None:
 def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None) -> None:
     """List the alerts that are firing.
 
-    Each alert includes a description and a suggested command. Requires monitoring, which you deploy with `swarmbook run
-    PARAMS --only 24`.
+    Each alert includes a description and a suggested command. Requires monitoring. To deploy monitoring, set
+    `with_watch: true` and run `swarmbook run PARAMS`.
 
     Exits with code 1 if any alert is firing, or if a test alert is not delivered.
     """
@@ -88,7 +88,7 @@ def _set_silence(params: Params, minutes: int, as_json: bool) -> None:
     if len(failed) == len(params.nodes):
         raise OutOfOrder(
             "no node stored the silence; the nodes are unreachable, or monitoring is not deployed",
-            next="swarmbook status PARAMS; to deploy monitoring: swarmbook run PARAMS --only 24",
+            next="swarmbook status PARAMS; to deploy monitoring, set with_watch: true; then: swarmbook run PARAMS",
         )
     if failed:
         say(f"not stored on {', '.join(failed)}; the other nodes' copies apply", err=True)
@@ -105,7 +105,8 @@ def _set_silence(params: Params, minutes: int, as_json: bool) -> None:
 def prometheus(params: Params) -> None:
     """Forward the Prometheus web UI to a local port over SSH.
 
-    Runs until you press Ctrl-C. Requires monitoring, which you deploy with `swarmbook run PARAMS --only 24`.
+    Runs until you press Ctrl-C. Requires monitoring. To deploy monitoring, set `with_watch: true` and run
+    `swarmbook run PARAMS`.
     """
     from swarmbook.components.monitoring.api import PORT, locate_prometheus
 

@@ -33,7 +33,7 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
 
 def test_a_drill_without_an_endpoint_names_the_notebook_to_run(lab: Lab) -> None:
     lab.ensure_built(lambda: lab.book("run", "--to", "08"))
-    lab.book("drill").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
+    lab.book("drill").refused(2, "the endpoint is not deployed", "set with_endpoint: true")
     lab.book("run", "--only", "20").expect(0)
 
 

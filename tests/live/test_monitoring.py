@@ -450,7 +450,7 @@ def test_destroy_leaves_nothing(lab: Lab) -> None:
         )
         assert "watch" not in lab.machine(node).sh("ls /var/lib/docker/volumes 2>/dev/null || true")
     lab.mark_unbuilt()
-    lab.book("alerts").refused(2, "run notebook 24 first", "swarmbook run PARAMS --only 24")
+    lab.book("alerts").refused(2, "Prometheus is not running on any node", "set with_watch: true")
 
 
 def test_a_removed_node_is_no_longer_scraped(lab: Lab, make_lab: Callable[..., Lab]) -> None:

@@ -56,8 +56,8 @@ def tables(lab: Lab) -> list[tuple[Any, ...]]:
 def test_the_use_command_requires_an_endpoint(lab: Lab) -> None:
     lab.book("use").refused(2, "no machines", "swarmbook run ")
     lab.ensure_built()
-    lab.book("use").refused(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
-    lab.book("run", "--only", "09").expect(2, "run notebook 20 first", "swarmbook run PARAMS --only 20")
+    lab.book("use").refused(2, "the endpoint is not deployed", "set with_endpoint: true")
+    lab.book("run", "--only", "09").expect(2, "the endpoint is not deployed", "set with_endpoint: true")
 
 
 def test_the_application_survives_a_killed_writer(lab: Lab) -> None:

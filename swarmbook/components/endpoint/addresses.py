@@ -76,10 +76,10 @@ def current_writer(book: Book) -> str:
         )
     if not any(agent.term for agent in agents.values()):
         raise OutOfOrder(
-            "the endpoint is not deployed; run notebook 20 first",
+            "the endpoint is not deployed",
             where=f"cluster {book.cluster.name}",
             wanted="an elected writer and the HAProxy services",
-            next="swarmbook run PARAMS --only 20",
+            next="set with_endpoint: true; then: swarmbook run PARAMS",
         )
     node = writer_among(book.params, agents)
     return member_name(book.params, node) if node else ""

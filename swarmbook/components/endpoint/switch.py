@@ -57,9 +57,9 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
     agents = _wait_until_ready(book, node)
     if not any(agent.term for agent in agents.values()):
         raise OutOfOrder(
-            "writer election is not enabled, so every member accepts writes; run notebook 20 first",
+            "writer election is not enabled, so every member accepts writes",
             where=f"cluster {book.cluster.name}",
-            next="swarmbook run PARAMS --only 20",
+            next="set with_endpoint: true; then: swarmbook run PARAMS",
         )
     follows = next((agent.follows for agent in agents.values() if agent.follows), "")
     if follows:

@@ -199,11 +199,11 @@ def locate_prometheus(book: Book) -> tuple[str, str]:
                 raise result
         ended = "; ".join(f"{node}: {place.ended}" for node, place in places.items() if place.ended)
         raise OutOfOrder(
-            "Prometheus is not running on any node; run notebook 24 first",
+            "Prometheus is not running on any node",
             where=f"cluster {book.cluster.name}",
             wanted=f"a running container of the service {service}",
             seen=ended or "none",
-            next="swarmbook run PARAMS --only 24",
+            next="set with_watch: true if it is not set; then: swarmbook run PARAMS",
         )
     return found
 
