@@ -38,6 +38,8 @@ _SHIPPED_PATTERNS = (
     "docs/decisions/*.md",
 )
 _SHARE_FOLDER = "share/swarmbook/"
+#: This file is installed in the share folder but never copied, because a project may have its own file of that name.
+_CHANGELOG = "CHANGELOG.md"
 #: The files of a project that has only runbooks, besides the manual. Each project path maps to its shipped file.
 _RUNBOOK_FILES = {
     "notebooks/certificate_expiry.ipynb": "examples/certificate_expiry.ipynb",
@@ -62,7 +64,7 @@ def shipped_files() -> dict[str, Path]:
     for file in importlib.metadata.files("swarmbook") or []:
         _, share, rest = file.as_posix().partition(_SHARE_FOLDER)
         # Skip the bytecode that pip compiles from the Python examples when it installs them.
-        if share and "__pycache__" not in file.parts and Path(str(file.locate())).exists():
+        if share and rest != _CHANGELOG and "__pycache__" not in file.parts and Path(str(file.locate())).exists():
             installed[rest] = Path(str(file.locate())).resolve()
     if not installed:
         raise WorldError(

@@ -230,7 +230,7 @@ def test_a_refused_upgrade_changes_nothing(
 
 
 @pytest.mark.slow
-def test_the_wheel_contains_the_notebooks_and_sample_files(root: Path, tmp_path: Path) -> None:
+def test_the_wheel_contains_the_notebooks_the_sample_files_and_the_changelog(root: Path, tmp_path: Path) -> None:
     """Build the wheel from a copy of the sources and install it alone. Dependencies come from this environment."""
     source = tmp_path / "source"
     shutil.copytree(
@@ -269,9 +269,20 @@ def test_the_wheel_contains_the_notebooks_and_sample_files(root: Path, tmp_path:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
+    own_changelog = tmp_path / "mine" / "CHANGELOG.md"
+    own_changelog.parent.mkdir()
+    own_changelog.write_text("# My changes\n")
     assert "params/lab.yaml" in json.loads(swarmbook("init", "mine", "--json"))["written"]
     assert sorted(p.name for p in (tmp_path / "mine" / "notebooks").rglob("*.ipynb")) == sorted(
         p.name for pattern in ("*.ipynb", "exercises/*.ipynb") for p in (root / "notebooks").glob(pattern)
     )
     assert list((tmp_path / "env" / "share").rglob("*.pyc")) and not list((tmp_path / "mine").rglob("__pycache__"))
     assert json.loads(swarmbook("init", "mine", "--diff", "--json")) == []
+
+    swarmbook("init", "mine", "--upgrade")
+    assert own_changelog.read_text() == "# My changes\n"
+    share = tmp_path / "env" / "share" / "swarmbook"
+    changelog = (share / "CHANGELOG.md").read_text()
+    assert changelog == (root / "CHANGELOG.md").read_text()
+    pages = re.findall(r"\]\((docs/[^)#]+)", changelog)
+    assert pages and [page for page in pages if not (share / page).exists()] == []
