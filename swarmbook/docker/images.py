@@ -251,7 +251,7 @@ def build_image(
     Args:
         context: The build context, as a tar archive.
         dockerfile: The Dockerfile's name in the context.
-        say: Called with the first line of each progress event.
+        say: Called with each line of output.
         fresh: Disable the build cache.
         architecture: The CPU architecture, if it differs from the engine's.
         advice: Further advice to add to the error if the build fails.
@@ -276,8 +276,8 @@ def build_image(
             decode=True,
         ):
             lines += (printed := str(event.get("stream", "")).splitlines())
-            if printed and printed[0]:
-                say(printed[0])
+            for line in filter(None, printed):
+                say(line)
             if message := event_error(event):
                 retry = "fix the error shown above and run again; the build resumes at the failed step"
                 raise WorldError(

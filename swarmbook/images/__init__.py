@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from importlib.resources import files
 
 from swarmbook.base.activity import doing
+from swarmbook.base.terminal import say
 from swarmbook.docker.api import Engine
 from swarmbook.docker.archive import build_tar
 from swarmbook.docker.containers import Containers
@@ -32,6 +33,8 @@ __all__ = ["LABEL", "Recipe", "ensure_image", "has_verified_image", "node_image"
 
 #: The number of hex digits of each hash in a tag (48 bits). The content hash is verified against the image itself.
 _DIGITS = 12
+#: The start of a line of build output that the user must see although the build succeeds.
+_SELF_TEST_WARNING = "self-test warning: "
 #: The backup scheduler and the modules that it imports. They use only the standard library.
 _SCHEDULER = (
     "agent/client", "agent/commit_index", "agent/paths", "base/activity", "base/calls", "base/codes", "base/errors",
@@ -197,6 +200,8 @@ def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -
 
         def show(line: str) -> None:
             report(f"docker build -t {recipe.tag}: {line}")
+            if line.startswith(_SELF_TEST_WARNING):
+                say(line, err=True)
 
         _build(
             engine,

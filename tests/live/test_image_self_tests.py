@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook import images
 from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import gossip_key
 from swarmbook.components.consul import self_test
@@ -136,6 +137,7 @@ def test_the_consul_image_has_its_licence(docker_engine):
         ("rm /usr/lib/galera/safe_tls_shutdown.so", "safe_tls_shutdown"),
         ("sed -i 's/socat -b 65536/socat/; s/[*]retry=[*])/never)/' /usr/bin/wsrep_sst_mariabackup", ""),
         ("sed -i s/SSL_shutdown/SSL_shutdowX/g /usr/lib/galera/safe_tls_shutdown.so", "SSL_shutdown"),
+        ("sed -i 's/[$]tls;//; s/SECONDS + 30/SECONDS + 3/' /usr/share/swarmbook/self-test", "guard the shutdown"),
         ("sed -i s/DEFINER/DEFINEX/ /usr/lib/mysql/plugin/prefer_innodb.so", "definers"),
         ("sed -i s,galera/safe_ddl.so,galera/libgalera_smm.so, /usr/share/swarmbook/self-test", "safe_ddl"),
     ],
@@ -147,6 +149,7 @@ def test_the_consul_image_has_its_licence(docker_engine):
         "missing library",
         "missing speed patches",
         "unused library",
+        "library that is bound but never called",
         "kept definer",
         "stock provider",
     ],
@@ -156,6 +159,20 @@ def test_the_mariadb_self_test_detects_a_damaged_image(docker_engine, damage, na
     script = f"{damage} && bash /usr/share/swarmbook/self-test 2>&1 | tail -n 1; echo ${{PIPESTATUS[0]}}"
     *message, status = docker_engine.containers.run(tag, entrypoint=["bash", "-c", script], remove=True).splitlines()
     assert int(status) == bool(named) and named.encode() in b"".join(message)
+
+
+def test_a_missing_speed_patch_is_reported_after_a_successful_build(docker_engine, monkeypatch, capsys):
+    intact, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))
+    dockerfile = f"""FROM {intact}
+        RUN sed -i 's/socat -b 65536/socat/' /usr/bin/wsrep_sst_mariabackup && echo {secrets.token_hex(4)} > /unique
+        RUN bash /usr/share/swarmbook/self-test"""
+    contexts = {"galera": {"Dockerfile": dockerfile.encode()}, "trust": images._context("trust")}
+    monkeypatch.setattr(images, "_context", contexts.get)
+    capsys.readouterr()
+    tag, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))
+    assert tag != intact
+    docker_engine.api.remove_image(tag, noprune=True)
+    assert "socat -b 65536" in capsys.readouterr().err
 
 
 def test_the_default_consul_image_passes_its_self_test_with_debians_binary(docker_engine):
