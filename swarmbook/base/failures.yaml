@@ -470,15 +470,16 @@ engine-loses-names:
   means: This is a warning. With Docker 29.0 to 29.7, the names of a node's services can stop resolving on the other nodes after a network outage of 10 to 30 seconds. The names do not return by themselves.
   fix: |
     Install Docker 29.8 or later. For a node without Docker, set `docker_source: docker`; swarmbook never replaces an installed engine.
-    If the overlay is encrypted and the nodes run 29.2.0 or earlier, upgrade all nodes together, during planned downtime. Otherwise upgrade one node at a time.
+    On an existing Ubuntu node, take a backup, run `apt-get remove docker.io`, and [install `docker-ce`](https://docs.docker.com/engine/install/ubuntu/). This replacement has not been tested. **Never purge `docker.io`, even later: that deletes `/var/lib/docker`, which holds the database.**
+    If the overlay is encrypted and the nodes run 29.2.0 or earlier, upgrade all nodes together, during planned downtime and before you add a node. Otherwise upgrade one node at a time.
   test: tests/unit/phases/provision/test_preflight.py::test_an_engine_that_loses_service_names_gets_a_warning
 
 name-lost:
   title: A member's name does not resolve
   codes: [name-lost]
-  means: A member serves, but for at least 30 seconds its name has not resolved on another member's node. Docker 29.0 to 29.7 can cause this. Prometheus may report the member as down, and a member that starts may not find it.
+  means: A member serves, but its name does not resolve on another node. A member's node reports this after 30 seconds. Docker 29.0 to 29.7 can cause this. Prometheus may report the member as down, and a member that starts may not find it.
   fix: |
-    On a manager, run `docker service update --force SERVICE` with the service that `swarmbook status PARAMS` names. This restarts the member, so wait until it is Synced before you restart another member.
+    On a manager, run `docker service update --force SERVICE` for each service that `swarmbook status PARAMS` names, in that order. This restarts the member, so wait until it is Synced before you restart another member. A member whose node resolves no other member waits until you restart one of those.
     Until then, a running endpoint keeps the member, and closes its sessions once after two minutes. An endpoint cannot find the member if it starts later, or if the member was unreachable at the end of those two minutes.
     The same command restores the names of any other service.
   test: tests/live/test_lost_names.py::test_a_lost_name_is_reported_and_the_endpoint_keeps_its_writer

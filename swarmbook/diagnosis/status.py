@@ -12,7 +12,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import endpoint_addresses
 from swarmbook.components.galera.agents import AgentStatus, agent_request, agent_status_probe, parse_agent_status
-from swarmbook.components.galera.lost_names import nodes_lacking_names, repair_command
+from swarmbook.components.galera.lost_names import find_lost_names, nodes_lacking_names, repair_command, repair_order
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.diagnosis.endpoint import endpoint_lines, is_endpoint_deployed, role_of
@@ -176,7 +176,7 @@ def _describe_divergence(agent: AgentStatus) -> str:
 def status(book: Book) -> list[NodeStatus]:
     """Query the status of every node in the inventory."""
     members = book.params.members()
-    lost_names: dict[str, tuple[str, ...]] = {}
+    agents: dict[str, AgentStatus] = {}
 
     def query(host: Host) -> NodeStatus:
         try:
@@ -191,7 +191,7 @@ def status(book: Book) -> list[NodeStatus]:
                 agent_status = host.ask(retry, quiet=True)
             if agent_status is None:
                 return replace(row, impairment="its agent does not respond" if row.serves else "")
-            lost_names[host.name] = agent_status.lost_names
+            agents[host.name] = agent_status
             return replace(
                 row,
                 writer_role=role_of(agent_status),
@@ -204,7 +204,8 @@ def status(book: Book) -> list[NodeStatus]:
             return NodeStatus(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 
     rows = book.fleet.each(query).values()
-    lacking = nodes_lacking_names(book.params, dict(sorted(lost_names.items())))
+    lost_names = find_lost_names(book, agents, [row.node for row in rows if row.reachable])
+    lacking = nodes_lacking_names(book.params, lost_names)
     return mark_missing_writer([replace(row, name_lost_on=tuple(lacking.get(row.node, ()))) for row in rows])
 
 
@@ -255,12 +256,13 @@ def describe_divergence(rows: list[NodeStatus]) -> str:
 
 def describe_lost_names(params: Params, rows: list[NodeStatus]) -> str:
     """Give the repair for the members whose names do not resolve. Empty if there are none."""
-    commands = [f"  {repair_command(params, row.node)}" for row in rows if row.name_lost_on]
+    nodes = repair_order({row.node: row.name_lost_on for row in rows})
+    commands = [f"  {repair_command(params, node)}" for node in nodes]
     if not commands:
         return ""
     return "\n".join(
         [
-            "Docker has lost the name of a serving member. On a manager, restart one member at a time:",
+            "Docker has lost the name of a serving member. On a manager, restart one member at a time, in this order:",
             *commands,
             f"For help: swarmbook explain {Code.NAME_LOST}",
         ]

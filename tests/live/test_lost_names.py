@@ -2,20 +2,34 @@
 
 import contextlib
 import ipaddress
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from .conftest import until
-from .test_endpoint import NODES, WRITER, Load, connect, container, inside, lab, writer  # noqa: F401
+from .test_endpoint import NODES, READER, WRITER, Load, connect, container, inside, writer
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 PROXY = "galera-endpoint_writer"
+WITHOUT_MEMBER = "e4"
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab):
+    return make_lab(
+        [*NODES, WITHOUT_MEMBER],
+        galera_nodes=NODES,
+        lab_disk_gb=8,
+        endpoint_writer_port=WRITER,
+        endpoint_reader_port=READER,
+        with_endpoint=True,
+    )
 
 
 @pytest.fixture
-def cluster(lab):  # noqa: F811
+def cluster(lab):
     lab.ensure_built()
     return lab
 
@@ -75,4 +89,42 @@ def test_a_lost_name_is_reported_and_the_endpoint_keeps_its_writer(cluster):
     assert {answering_member(cluster, node) for node in NODES} == {f"galera-{successor}"}
     stored = inside(cluster, successor, "mariadb -Ne 'SELECT id FROM app.rows_of_load'").split()
     assert {row for _, row in load.commits} <= set(stored)
+    until(lambda: cluster.book("status").code == 0, pause=5)
+
+
+def repairs(output):
+    return re.findall(r"docker service update --force galera_(\w+)", output)
+
+
+def test_a_name_that_is_lost_only_on_a_node_without_a_member_is_reported(cluster):
+    writer(cluster)
+    cluster.book("status").expect(0)
+    lost = NODES[1]
+    address = address_of(cluster, lost)
+    anchor = cluster.machine(WITHOUT_MEMBER).sh("docker ps --format '{{.Names}}' --filter name=_anchor").split(".")[0]
+    hide(cluster, WITHOUT_MEMBER, anchor, address, replacement=address_of(cluster, NODES[0]))
+    lookup = f"docker exec {container(cluster, WITHOUT_MEMBER, anchor)} getent ahostsv4 galera."
+    assert address not in cluster.machine(WITHOUT_MEMBER).sh(lookup).split()
+
+    assert repairs(cluster.book("status").expect(1).output) == [lost]
+    assert "name-lost" in cluster.book("verify", "--only", "08").expect(1).output
+
+    cluster.machine(NODES[0]).sh(f"docker service update --force galera_{lost}")
+    until(lambda: cluster.book("status").code == 0, pause=5)
+
+
+def test_the_member_whose_node_has_lost_every_other_name_is_restarted_last(cluster):
+    writer(cluster)
+    cut, *others = NODES
+    for node in others:
+        hide(cluster, node, f"galera_{node}", address_of(cluster, cut), replacement=address_of(cluster, node))
+        hide(cluster, cut, f"galera_{cut}", address_of(cluster, node), replacement=address_of(cluster, cut))
+    assert set(inside(cluster, cut, "getent ahostsv4 galera.").split()).isdisjoint(
+        address_of(cluster, node) for node in others
+    )
+
+    until(lambda: repairs(cluster.book("status").output) == [*others, cut], pause=5)
+    for node in [*others, cut]:
+        cluster.machine(cut).sh(f"docker service update --force galera_{node}")
+        writer(cluster)
     until(lambda: cluster.book("status").code == 0, pause=5)

@@ -13,7 +13,7 @@ OLDEST_ENGINE = 25
 #: From 29.0 until this version, the names of a node's tasks can stop resolving for good after a short network outage.
 #: https://github.com/moby/moby/issues/53141
 LOST_NAMES_FIXED_IN = (29, 8)
-LOST_NAMES_FIX = "install Docker 29.8 or later; for a new node, set docker_source: docker"
+LOST_NAMES_FIX = "install Docker 29.8 or later; for a new cluster, set docker_source: docker"
 
 #: Prints the version of the installed engine, if there is one.
 INSTALLED_VERSION = sh("dockerd --version 2>/dev/null | sed -n 's/^Docker version \\([^,]*\\),.*/\\1/p'")
@@ -55,5 +55,5 @@ def require_supported_engine(host: str, version: str) -> None:
             where=host,
             wanted=f"Docker {OLDEST_ENGINE} or later",
             seen=version,
-            next="upgrade the engine; or remove its package, set docker_source: docker, and run again",
+            next="upgrade the engine; or remove its package without purging it, set docker_source: docker, and run again",
         )

@@ -18,15 +18,13 @@ from swarmbook.book.step import Step
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.anchor import ANCHOR_SERVICE, anchor_stack
 from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, labelled_placement, plan_labels
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.phases.overlay.discovery import ensure_discovery
-from swarmbook.phases.overlay.endpoints import anchor_stack
-
-_SERVICE_NAME = "anchor"
 
 
 @dataclass(frozen=True)
@@ -48,7 +46,7 @@ class DesiredAnchor:
     @property
     def spec(self) -> str:
         """The hash of the service's definition."""
-        return str(self.document["services"][_SERVICE_NAME]["deploy"]["labels"][stack.SPEC_LABEL])
+        return str(self.document["services"][ANCHOR_SERVICE]["deploy"]["labels"][stack.SPEC_LABEL])
 
 
 def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
@@ -72,7 +70,7 @@ def desired_anchor(params: Params, cluster: str, image: str) -> DesiredAnchor:
     }
     document = {
         "version": "3.12",
-        "services": {_SERVICE_NAME: stack.with_spec_labels(cluster, service)},
+        "services": {ANCHOR_SERVICE: stack.with_spec_labels(cluster, service)},
         "networks": {"overlay": {"external": True, "name": params.overlay_network}},
     }
     return DesiredAnchor(name, tuple(params.nodes), document)
@@ -90,7 +88,7 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
     def observe(self, book: Book) -> AnchorState:
         engine = book.engine(require_swarm(book))
         name = anchor_stack(book.params.overlay_network)
-        return AnchorState(stack.spec_hashes(engine, name).get(_SERVICE_NAME, ""), labelled_nodes(engine, name))
+        return AnchorState(stack.spec_hashes(engine, name).get(ANCHOR_SERVICE, ""), labelled_nodes(engine, name))
 
     def want(self, book: Book, seen: AnchorState) -> DesiredAnchor:
         return desired_anchor(book.params, book.cluster.name, image_of(book, "consul"))
@@ -98,7 +96,7 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
     def plan(self, wanted: DesiredAnchor, seen: AnchorState) -> list[Change]:
         changes = plan_labels(wanted.stack, wanted.nodes, seen.labelled_nodes)
         if seen.spec != wanted.spec:
-            changes.append(Change("cluster", Action.DEPLOY, service=f"{wanted.stack}_{_SERVICE_NAME}"))
+            changes.append(Change("cluster", Action.DEPLOY, service=f"{wanted.stack}_{ANCHOR_SERVICE}"))
         return changes
 
     def apply(self, book: Book, wanted: DesiredAnchor, seen: AnchorState, changes: list[Change]) -> None:
@@ -117,7 +115,7 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
         return [
             equal(
                 "cluster",
-                id_of("definition of service {name}", name=f"{wanted.stack}_{_SERVICE_NAME}"),
+                id_of("definition of service {name}", name=f"{wanted.stack}_{ANCHOR_SERVICE}"),
                 expected,
                 expected if seen.spec == wanted.spec else id_of("different"),
             ),

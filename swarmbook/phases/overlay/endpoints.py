@@ -8,15 +8,11 @@ from dataclasses import dataclass
 
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
+from swarmbook.components.swarm.anchor import anchor_stack
 from swarmbook.docker.api import Engine, SwarmNode, Task
 from swarmbook.phases.overlay.pings import PingResult, parse_ping_replies, ping_script
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
-
-
-def anchor_stack(network: str) -> str:
-    """Return the name of the anchor's stack on an overlay network."""
-    return f"{network}-overlay"
 
 
 @dataclass(frozen=True)

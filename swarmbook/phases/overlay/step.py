@@ -17,11 +17,11 @@ from swarmbook.components.host.esp import HAS_ESP, incompatible_engines
 from swarmbook.components.host.routes import ROUTES, read_routes
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.anchor import anchor_stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.subnets import Networks, refuse_conflict
 from swarmbook.params import Params
-from swarmbook.phases.overlay.endpoints import anchor_stack
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, network, number, word
 

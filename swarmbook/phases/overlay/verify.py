@@ -12,9 +12,10 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.anchor import anchor_stack
 from swarmbook.model.checks import CheckTable, equal
 from swarmbook.model.released_checks import id_of
-from swarmbook.phases.overlay.endpoints import OverlayEndpoint, anchor_stack, ping_probe, wait_for_anchors
+from swarmbook.phases.overlay.endpoints import OverlayEndpoint, ping_probe, wait_for_anchors
 from swarmbook.phases.overlay.pings import NodePair, PingResult
 from swarmbook.phases.overlay.step import find_network
 

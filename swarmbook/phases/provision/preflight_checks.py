@@ -150,7 +150,7 @@ def _engine_version_and_fix(params: Params, facts: NodeFacts) -> tuple[str, str]
             "set storage_driver: overlay2 and storage_layout: lvm-xfs",
         )
     if facts.engine_version:
-        fix = "upgrade the engine, or remove its package and set docker_source: docker"
+        fix = "upgrade the engine, or remove its package without purging it and set docker_source: docker"
         return facts.engine_version, fix if engine_too_old(facts.engine_version) else ""
     if params.docker_source == "docker":
         return "to be installed from Docker's repository", ""
