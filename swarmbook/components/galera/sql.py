@@ -163,7 +163,9 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
             f"{service} has no container on {host.name}; run notebook {phase} first",
             where=host.name,
             wanted=f"a running container of the service {service}",
-            next="swarmbook run PARAMS --from 07" if phase == PhaseId.GALERA else "swarmbook run PARAMS --only 20",
+            next="swarmbook run PARAMS --from 07"
+            if phase == PhaseId.GALERA
+            else "set with_endpoint: true; then: swarmbook run PARAMS",
         )
     return container.address
 
