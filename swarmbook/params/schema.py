@@ -283,7 +283,7 @@ class Params(BaseModel):
         "01 03 04 05 06",
         "Consul version to run; empty: an existing cluster keeps its version, and a new cluster gets 2.1.0",
     )
-    overlay_network: Name = _param("backend", "06 07 11 20 24 90", "name of the overlay network")
+    overlay_network: Name = _param("backend", "06 07 08 11 20 24 90", "name of the overlay network")
     overlay_subnet: Network = _param("10.200.0.0/24", "01 03 06 07 08 24", "subnet of the overlay network")
     overlay_mtu: int = _param(
         0,
