@@ -158,7 +158,8 @@ def test_the_mariadb_self_test_detects_a_damaged_image(docker_engine, damage, na
     tag, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))
     script = f"{damage} && bash /usr/share/swarmbook/self-test 2>&1 | tail -n 1; echo ${{PIPESTATUS[0]}}"
     *message, status = docker_engine.containers.run(tag, entrypoint=["bash", "-c", script], remove=True).splitlines()
-    assert int(status) == bool(named) and named.encode() in b"".join(message)
+    assert int(status) == bool(named), message
+    assert named.encode() in b"".join(message)
 
 
 def test_a_missing_speed_patch_is_reported_after_a_successful_build(docker_engine, monkeypatch, capsys):
