@@ -1,4 +1,4 @@
-"""Read user-supplied files: detect the encoding, convert line endings, and enforce the limits in ``docs/limits.md``."""
+"""Read user-supplied files: detect the encoding, convert line endings, and enforce the size limits."""
 
 from __future__ import annotations
 
