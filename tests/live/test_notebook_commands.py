@@ -48,11 +48,6 @@ SHELL_BLOCKS = shell_blocks()
 RAN: set[str] = set()
 
 
-def box(cell: str) -> ShellBlock:
-    """Return a cell's first shell block. Blocks meant for real machines are run by test_disks.py."""
-    return next(box for box in SHELL_BLOCKS if box.cell == cell)
-
-
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
     lab = make_lab(NODES)
@@ -101,7 +96,12 @@ def test_each_inspection_cell_prints_a_result(lab: Lab, phase: str) -> None:
 
 def test_the_break_it_exercise_is_detected_and_repaired(lab: Lab) -> None:
     lab.ensure_built()
-    run_script(lab, box("08-break").script).expect(0)
+    with opened(lab, PHASES["08"].file) as notebook:
+        for cell in notebook.cells:
+            if {"parameters", "bootstrap"} & set(cell["metadata"].get("tags", ())):
+                notebook.run(cell["id"]).passed()
+        (line,) = notebook.boxes("08-break", "python")
+        notebook.execute(line).passed()
     output = lab.book("verify").output
     assert "sw3: engine: expected running, actual stopped" in output and "swarmbook explain engine-stopped" in output, (
         output
