@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import threading
 import time
 
 import pymysql
@@ -11,8 +12,9 @@ from .conftest import until
 from .test_endpoint import NODES, READER, WRITER, connect, inside, writer
 
 pytestmark = pytest.mark.long
+MAX_CONNECTIONS = 40
 SETTINGS = [
-    "max_connections=40",
+    f"max_connections={MAX_CONNECTIONS}",
     "default_time_zone=Europe/Berlin",
     "lower_case_table_names=1",
     "binlog_format=ROW",
@@ -242,12 +244,35 @@ def test_the_writer_serves_reads_only_while_no_other_member_can(lab):
     assert new_session_is_read_only()
 
 
+@contextlib.contextmanager
+def all_connections_taken(lab):
+    """Take every connection of the writer, including any that the agent frees when it ends an idle session."""
+    stopped = threading.Event()
+    with contextlib.ExitStack() as stack:
+
+        def take_freed():
+            while not stopped.wait(0.05):
+                cursor.execute("SHOW STATUS LIKE 'Threads_connected'")
+                if int(cursor.fetchone()[1]) < MAX_CONNECTIONS:
+                    with contextlib.suppress(pymysql.OperationalError):
+                        stack.enter_context(connect(lab, NODES[0], WRITER))
+
+        cursor = stack.enter_context(connect(lab, NODES[0], WRITER)).cursor()
+        with pytest.raises(pymysql.OperationalError, match="1040"):
+            for _ in range(MAX_CONNECTIONS):
+                stack.enter_context(connect(lab, NODES[0], WRITER))
+        taker = threading.Thread(target=take_freed)
+        taker.start()
+        try:
+            yield
+        finally:
+            stopped.set()
+            taker.join()
+
+
 def test_a_writer_without_free_connections_shows_in_status(lab):
     node = writer(lab)
-    with contextlib.ExitStack() as stack:
-        with pytest.raises(pymysql.OperationalError, match="1040"):
-            for _ in range(40):
-                stack.enter_context(connect(lab, NODES[0], WRITER))
+    with all_connections_taken(lab):
         time.sleep(1)  # the agent's report is at most a second old
         lab.book("status").expect(1, "max_connections")
         lab.book("verify").refused(3, "swarmbook explain too-many-connections")
