@@ -848,7 +848,7 @@ standby-cannot-read:
     - If the error is "Could not find GTID state requested", the standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.
     - If the error mentions a "new history", the source was restored or lost commits. See `swarmbook explain standby-diverged`.
     - If the source's CA was rotated, run `swarmbook standby PARAMS`.
-    - If the error is "No route to host" although the standby's node can reach the source, that node's `docker_gwbridge` network uses the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes.
+    - If the standby's node can reach the source but its member cannot, the node's `docker_gwbridge` network may use the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes. That does not help if a container has a source node's address; one of the two networks then needs another subnet.
   test: tests/live/test_standby.py::test_the_standby_takes_over_from_a_lost_source
 
 standby-diverged:

@@ -37,6 +37,7 @@ def released(outside, make_lab, tmp_path_factory):  # noqa: F811
     source = Release(RELEASE, near, tmp_path_factory.mktemp("source"))
     standby = Release(RELEASE, far, tmp_path_factory.mktemp("standby"))
     try:
+        pair.create_networks()
         source.swarmbook("run")
         write(near, "CREATE TABLE kept (number INT PRIMARY KEY)", "INSERT INTO kept VALUES (1)")
         source.swarmbook("backup")

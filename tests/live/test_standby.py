@@ -37,10 +37,24 @@ class LabPair:
     def ensure_built(self) -> None:
         if self.second._built is not None:
             return
+        self.create_networks()
         self.first.ensure_built()
         self.first.book("backup").expect(0)  # creates the backup password that the second lab's parameters refer to
         self.second.ensure_built()
         self.connect()
+
+    def create_networks(self):
+        """Give each lab a subnet outside Docker's default pools.
+
+        Otherwise, a container on a node's docker_gwbridge could have the address of a machine of the other lab.
+        """
+        api = self.first.docker.api
+        for lab in (self.first, self.second):
+            used = {pool["Subnet"] for network in api.networks() for pool in network["IPAM"]["Config"] or ()}
+            subnet = min({f"172.16.{number}.0/24" for number in range(256)} - used)
+            if not api.networks(names=[f"swarmbook-{lab.name}"]):
+                ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=subnet)])
+                api.create_network(f"swarmbook-{lab.name}", driver="bridge", ipam=ipam, labels={LABEL: lab.name})
 
     def connect(self):
         (self.second.folder / "secrets" / "galera-password").write_text(self.first.secret("galera-password"))
@@ -54,19 +68,13 @@ class LabPair:
         self.routes()
 
     def routes(self) -> None:
-        """Add the routes between the labs. A machine loses them when it restarts.
-
-        Proxy ARP is enabled, because a node's docker_gwbridge may have the same subnet as the other lab. A member
-        would then look for the other lab's machines on that local bridge.
-        """
+        """Add the routes between the labs. A machine loses them when it restarts."""
         for lab, other in ((self.first, self.second), (self.second, self.first)):
             for node in other.params["nodes"]:
                 networks = other.machine(node).inspect()["NetworkSettings"]["Networks"]
                 private, gateway = (networks[name]["IPAddress"] for name in (f"swarmbook-{other.name}", self.between))
                 for from_node in lab.params["nodes"]:
-                    lab.machine(from_node).sh(
-                        f"ip route replace {private}/32 via {gateway} && echo 1 > /proc/sys/net/ipv4/conf/all/proxy_arp"
-                    )
+                    lab.machine(from_node).sh(f"ip route replace {private}/32 via {gateway}")
 
     def close(self) -> None:
         with contextlib.suppress(Exception):
