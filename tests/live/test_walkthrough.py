@@ -1,4 +1,4 @@
-"""Follow the Next links from notebook 00 to 09, running every cell and every shell command in order."""
+"""Follow the Next links from notebook 00 to 09, running every cell and every code block in order."""
 
 from __future__ import annotations
 
@@ -71,6 +71,10 @@ def test_each_notebook_runs_from_top_to_bottom(lab: Lab, number: str) -> None:
                 run(lab, notebook, cell["id"])
             elif number != "20":
                 type_commands(lab, cell["id"])
+                for source in notebook.boxes(cell["id"], "python"):
+                    notebook.execute(source).passed()
+            if cell["id"] == "08-repair":
+                until(lambda: lab.book("status").code == 0, pause=1)
     _finished.append(number)
 
 
