@@ -401,6 +401,11 @@ class Lab:
         headless = [path for path in (self.home / "runs" / self.name).glob("*/") if not _is_interactive_run(path)]
         return sorted(headless, key=lambda path: (path.stat().st_ctime_ns, path.name))
 
+    @property
+    def last_interactive_run(self) -> Path:
+        """The folder of the newest run in a notebook's own kernel."""
+        return max(filter(_is_interactive_run, (self.home / "runs" / self.name).glob("*/")))
+
     def summary(self) -> dict[str, Any]:
         """Return the summary of the last run."""
         found: dict[str, Any] = json.loads((self.runs[-1] / "summary.json").read_text())

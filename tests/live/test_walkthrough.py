@@ -108,5 +108,6 @@ def watch_a_failover(lab: Lab, notebook: Session) -> None:
     first = until(lambda: writer(lab), pause=1)
     result = notebook.run("09-kill").passed(f"galera-{first}, then galera-")
     assert result.pictures
-    kills = [command for command in read_record(lab.runs[-1]).commands if command.text.startswith("docker kill")]
+    commands = read_record(lab.last_interactive_run).commands
+    kills = [command for command in commands if command.text.startswith("docker kill")]
     assert [(command.host, command.exit) for command in kills] == [(first, 0)]

@@ -121,7 +121,8 @@ def test_a_cell_of_the_notebook_kills_the_writer_and_is_recorded(lab: Lab) -> No
         for cell in ("09-parameters", "09-open", "09-kill"):
             result = notebook.run(cell).passed()
     result.passed(f"galera-{first}, then galera-")
-    kills = [command for command in read_record(lab.runs[-1]).commands if command.text.startswith("docker kill")]
+    commands = read_record(lab.last_interactive_run).commands
+    kills = [command for command in commands if command.text.startswith("docker kill")]
     assert [(command.host, command.exit) for command in kills] == [(first, 0)]
     assert not tables(lab)
 
