@@ -74,6 +74,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.destroy.probe:installation_probe": [("lab", ""), ("lab", "/srv/mariadb/galera", ("consul", "galera"))],
     "swarmbook.phases.destroy.step:_task_containers_probe": [(), ("--all",)],
     "swarmbook.components.galera.agents:agent_status_probe": [(Params(), "sw1")],
+    "swarmbook.components.galera.lost_names:_lookup_probe": [(Params(), "galera")],
     "swarmbook.phases.endpoint.verify:resolve_names_probe": [(Params(),)],
     "swarmbook.phases.endpoint.step:_containers_probe": [(Params(),), (Params(endpoint_writer_port=3307),)],
     "swarmbook.components.galera.diverged:diverged_datadirs_probe": [("/srv/mariadb/galera",)],
