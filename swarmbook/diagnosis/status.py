@@ -47,6 +47,7 @@ class NodeStatus:
         impairment: The fault or the lag that makes its member unhealthy; usually empty.
         divergence: The objects in which its member differs, or may differ, from the others; usually empty.
         name_lost_on: The nodes on which its member's name does not resolve; usually empty.
+        names_unchecked: Whether the lookup of the members' names failed on this node.
     """
 
     node: str
@@ -65,6 +66,7 @@ class NodeStatus:
     impairment: str = ""
     divergence: str = ""
     name_lost_on: tuple[str, ...] = ()
+    names_unchecked: bool = False
 
     @property
     def reachable(self) -> bool:
@@ -88,7 +90,9 @@ class NodeStatus:
         stall = f"holds up commits ({self.stall})" if self.stall else ""
         state = _describe(self.galera, self.component, ", ")
         lost = f"name lost on {' '.join(self.name_lost_on)}" if self.name_lost_on else ""
-        return ", ".join(filter(None, [state, full, stall, self.impairment, self.divergence, lost, self.writer_role]))
+        unchecked = "names not checked" if self.names_unchecked else ""
+        parts = [state, full, stall, self.impairment, self.divergence, lost, unchecked, self.writer_role]
+        return ", ".join(filter(None, parts))
 
     def cells(self) -> list[str]:
         """Return the row's table cells. For an unresponsive node, only the reason is shown."""
@@ -204,9 +208,14 @@ def status(book: Book) -> list[NodeStatus]:
             return NodeStatus(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")
 
     rows = book.fleet.each(query).values()
-    lost_names = find_lost_names(book, agents, [row.node for row in rows if row.reachable])
+    lost_names, unchecked = find_lost_names(book, agents, [row.node for row in rows if row.reachable])
     lacking = nodes_lacking_names(book.params, lost_names)
-    return mark_missing_writer([replace(row, name_lost_on=tuple(lacking.get(row.node, ()))) for row in rows])
+    return mark_missing_writer(
+        [
+            replace(row, name_lost_on=tuple(lacking.get(row.node, ())), names_unchecked=row.node in unchecked)
+            for row in rows
+        ]
+    )
 
 
 def mark_missing_writer(rows: list[NodeStatus]) -> list[NodeStatus]:

@@ -2,11 +2,14 @@
 
 import contextlib
 import ipaddress
+import json
 import re
 import subprocess
 from pathlib import Path
 
 import pytest
+
+from swarmbook.model.checks import Check
 
 from .conftest import until
 from .test_endpoint import NODES, READER, WRITER, Load, connect, container, inside, writer
@@ -14,6 +17,7 @@ from .test_endpoint import NODES, READER, WRITER, Load, connect, container, insi
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 PROXY = "galera-endpoint_writer"
 WITHOUT_MEMBER = "e4"
+CHECK_FIELDS = ("host", "name", "wanted", "seen", "ok")
 
 
 @pytest.fixture(scope="module")
@@ -96,12 +100,40 @@ def repairs(output):
     return re.findall(r"docker service update --force galera_(\w+)", output)
 
 
+def anchor_service(cluster):
+    return cluster.machine(WITHOUT_MEMBER).sh("docker ps --format '{{.Names}}' --filter name=_anchor").split(".")[0]
+
+
+def untested_hosts(cluster):
+    cluster.book("verify", "--only", "08").expect(0)
+    events = map(json.loads, (cluster.runs[-1] / "ledger.jsonl").read_text().splitlines())
+    checks = [Check(*map(event.get, CHECK_FIELDS)) for event in events if event["event"] == "check"]
+    return {check.host for check in checks if check.result == "not tested"}
+
+
+def test_a_node_on_which_the_lookup_fails_is_reported_as_not_checked(cluster):
+    writer(cluster)
+    before = cluster.book("status", "--json").expect(0).json
+    assert WITHOUT_MEMBER not in untested_hosts(cluster)
+
+    machine = cluster.machine(WITHOUT_MEMBER)
+    anchor = container(cluster, WITHOUT_MEMBER, anchor_service(cluster))
+    machine.sh(f"docker pause {anchor}")
+    try:
+        assert machine.sh(f"docker inspect -f '{{{{.State.Paused}}}}' {anchor}") == "true"
+        after = cluster.book("status", "--json").expect(0).json
+        assert [row["node"] for row in after if row not in before] == [WITHOUT_MEMBER]
+        assert WITHOUT_MEMBER in untested_hosts(cluster)
+    finally:
+        machine.sh(f"docker unpause {anchor}")
+
+
 def test_a_name_that_is_lost_only_on_a_node_without_a_member_is_reported(cluster):
     writer(cluster)
     cluster.book("status").expect(0)
     lost = NODES[1]
     address = address_of(cluster, lost)
-    anchor = cluster.machine(WITHOUT_MEMBER).sh("docker ps --format '{{.Names}}' --filter name=_anchor").split(".")[0]
+    anchor = anchor_service(cluster)
     hide(cluster, WITHOUT_MEMBER, anchor, address, replacement=address_of(cluster, NODES[0]))
     lookup = f"docker exec {container(cluster, WITHOUT_MEMBER, anchor)} getent ahostsv4 galera."
     assert address not in cluster.machine(WITHOUT_MEMBER).sh(lookup).split()

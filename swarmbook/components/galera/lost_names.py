@@ -37,8 +37,8 @@ def _lookup_probe(params: Params, name: str) -> Probe[frozenset[str] | None]:
 
 def find_lost_names(
     book: Book, agents: Mapping[str, AgentStatus], nodes: Collection[str]
-) -> dict[str, Collection[str]]:
-    """Return the serving members that each of these nodes cannot resolve.
+) -> tuple[dict[str, Collection[str]], list[str]]:
+    """Return the serving members that each of these nodes cannot resolve, and the nodes that could not be checked.
 
     The agents watch their own nodes. A node without a member is compared with each member's node, which is the first to
     drop the name of a member that stops.
@@ -48,7 +48,7 @@ def find_lost_names(
     without_member = [node for node in nodes if node not in params.members()]
     serving = [node for node, agent in agents.items() if agent.reader]
     if not without_member or not serving:
-        return lost
+        return lost, []
 
     def look_up(host: Host, name: str) -> frozenset[str] | None:
         try:
@@ -62,7 +62,7 @@ def find_lost_names(
         if addresses is not None:
             missing = [owner for owner, own in published.items() if own and own.isdisjoint(addresses)]
             lost[node] = [member_name(params, owner) for owner in missing]
-    return lost
+    return lost, [node for node, addresses in (published | resolved).items() if addresses is None]
 
 
 def nodes_lacking_names(params: Params, lost_names: Mapping[str, Collection[str]]) -> dict[str, list[str]]:
@@ -108,3 +108,9 @@ def lost_name_checks(params: Params, lost_names: Mapping[str, Collection[str]]) 
         )
         for node in repair_order(lacking)
     ]
+
+
+def unchecked_name_checks(nodes: Collection[str]) -> list[Check]:
+    """Return a row for each node on which the lookup of a name failed."""
+    seen = "not compared: the lookup failed in the node's anchor container"
+    return [Check(node, "the members' names", wanted="resolve on every node", seen=seen, ok=True) for node in nodes]

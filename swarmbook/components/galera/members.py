@@ -23,6 +23,11 @@ def consul_name(params: Params, role: str) -> str:
     return f"{endpoint_name(params, role)}.service.consul"
 
 
+def how_to_deploy_endpoint(params: Params) -> str:
+    """Return the next command for a cluster that has no endpoint."""
+    return "swarmbook run PARAMS" if params.with_endpoint else "set with_endpoint: true; then: swarmbook run PARAMS"
+
+
 def member_name(params: Params, node: str) -> str:
     """Return the name of a node's member. It is also its overlay alias, ``wsrep_node_name`` and certificate name."""
     return f"{params.mariadb_cluster_name}-{node}"

@@ -19,6 +19,7 @@ from swarmbook.components.galera.members import (
     endpoint_name,
     endpoint_service,
     find_container,
+    how_to_deploy_endpoint,
     member_name,
     service_name,
 )
@@ -163,9 +164,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
             f"{service} has no container on {host.name}; run notebook {phase} first",
             where=host.name,
             wanted=f"a running container of the service {service}",
-            next="swarmbook run PARAMS --from 07"
-            if phase == PhaseId.GALERA
-            else "set with_endpoint: true; then: swarmbook run PARAMS",
+            next="swarmbook run PARAMS --from 07" if phase == PhaseId.GALERA else how_to_deploy_endpoint(book.params),
         )
     return container.address
 

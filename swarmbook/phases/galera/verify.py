@@ -21,7 +21,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.definers import definer_checks, unsafe_definers_probe
 from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
 from swarmbook.components.galera.events import check_events, events_probe
-from swarmbook.components.galera.lost_names import find_lost_names, lost_name_checks
+from swarmbook.components.galera.lost_names import find_lost_names, lost_name_checks, unchecked_name_checks
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.replication_source import replication_source_probe
@@ -170,7 +170,9 @@ def check_members(book: Book) -> CheckTable:
     )
     agents = book.fleet.each(lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True), members)
     responding = {name: agent for name, agent in agents.items() if agent}
-    rows += lost_name_checks(book.params, find_lost_names(book, responding, book.ready()))
+    lost_names, unchecked = find_lost_names(book, responding, book.ready())
+    rows += lost_name_checks(book.params, lost_names)
+    rows += unchecked_name_checks(unchecked)
     show_picture(
         topology([_member_card(name, report) for name, report in reports.items()], "The members"),
         "the members: the table below",
