@@ -10,7 +10,7 @@ from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.haproxy import published_port
 from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
-from swarmbook.components.galera.members import ROLES, consul_name, endpoint_name, how_to_deploy_endpoint, member_name
+from swarmbook.components.galera.members import DEPLOY_ENDPOINT, ROLES, consul_name, endpoint_name, member_name
 from swarmbook.model.node import Endpoint
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 
@@ -79,7 +79,7 @@ def current_writer(book: Book) -> str:
             "the endpoint is not deployed",
             where=f"cluster {book.cluster.name}",
             wanted="an elected writer and the HAProxy services",
-            next=how_to_deploy_endpoint(book.params),
+            next=DEPLOY_ENDPOINT,
         )
     node = writer_among(book.params, agents)
     return member_name(book.params, node) if node else ""

@@ -11,7 +11,7 @@ from swarmbook.base.errors import OutOfOrder, UsageError, WaitTimeout, WorldErro
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.agents import AgentStatus, ask_agents, writer_among
-from swarmbook.components.galera.members import how_to_deploy_endpoint, member_name, sql_command
+from swarmbook.components.galera.members import DEPLOY_ENDPOINT, member_name, sql_command
 
 #: Seconds to allow for a switchover request to appear in every agent's status, which is at most one second old.
 _STATUS_DELAY_S = 3.0
@@ -59,7 +59,7 @@ def switch_writer(book: Book, node: str) -> SwitchResult:
         raise OutOfOrder(
             "writer election is not enabled, so every member accepts writes",
             where=f"cluster {book.cluster.name}",
-            next=how_to_deploy_endpoint(params),
+            next=DEPLOY_ENDPOINT,
         )
     follows = next((agent.follows for agent in agents.values() if agent.follows), "")
     if follows:

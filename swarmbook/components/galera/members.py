@@ -14,6 +14,8 @@ Row = TypeVar("Row")
 
 #: The endpoint's roles: the one member that accepts writes, or any Synced member.
 ROLES = ("writer", "reader")
+#: The next command for a cluster that has no endpoint.
+DEPLOY_ENDPOINT = "set with_endpoint: true if it is not set; then: swarmbook run PARAMS"
 #: The monitoring services: Prometheus, its exporters, and the idle service that keeps Prometheus's image on the managers.
 MONITORING_SERVICES = ("prometheus", "node-exporter", "mysqld-exporter", "image-keeper")
 
@@ -21,11 +23,6 @@ MONITORING_SERVICES = ("prometheus", "node-exporter", "mysqld-exporter", "image-
 def consul_name(params: Params, role: str) -> str:
     """Return the name that Consul resolves to the members with a role."""
     return f"{endpoint_name(params, role)}.service.consul"
-
-
-def how_to_deploy_endpoint(params: Params) -> str:
-    """Return the next command for a cluster that has no endpoint."""
-    return "swarmbook run PARAMS" if params.with_endpoint else "set with_endpoint: true; then: swarmbook run PARAMS"
 
 
 def member_name(params: Params, node: str) -> str:

@@ -15,11 +15,11 @@ from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.book.shared_probes import ask_cached
 from swarmbook.components.galera.members import (
+    DEPLOY_ENDPOINT,
     docker_ps_command,
     endpoint_name,
     endpoint_service,
     find_container,
-    how_to_deploy_endpoint,
     member_name,
     service_name,
 )
@@ -164,7 +164,7 @@ def address_of(book: Book, name: str, endpoint: str = "") -> str:
             f"{service} has no container on {host.name}; run notebook {phase} first",
             where=host.name,
             wanted=f"a running container of the service {service}",
-            next="swarmbook run PARAMS --from 07" if phase == PhaseId.GALERA else how_to_deploy_endpoint(book.params),
+            next="swarmbook run PARAMS --from 07" if phase == PhaseId.GALERA else DEPLOY_ENDPOINT,
         )
     return container.address
 
