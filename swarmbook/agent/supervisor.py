@@ -10,7 +10,7 @@ import sys
 import time
 from dataclasses import replace
 
-from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones, vitals
+from swarmbook.agent import bootstrap, certificates, datadir, links, peers, time_zones, vitals
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP_SIZE
 from swarmbook.agent.history import DatadirCondition, DatadirState, Position
 from swarmbook.agent.paths import DATA, READY_MARKER, REPORT_FILE, ROOT, RUN, SOCKET, STARTING_MARKER, VISIBLE_IN_DNS
@@ -35,6 +35,8 @@ _FAST_POLL_PERIOD_S = 30.0
 #: The number of consecutive timeouts after which the agent is restarted. A limit in seconds would also count the time
 #: for which the whole container was frozen.
 MAX_AGENT_TIMEOUTS = 3
+#: Seconds that a server gets to leave its group, if it cannot finish its shutdown.
+_LEAVE_TIMEOUT_S = 10.0
 _DISK_FULL_MESSAGE = "No space left on the data disk, or the disk is read-only"
 
 
@@ -54,6 +56,7 @@ class Supervisor:
         self._report = Report(settings.member)
         self._decision = Decision()
         self._decided_at = 0.0
+        self._seqno = 0
         self._published = ""
         self._recovered = ""  # the position from InnoDB recovery, if it ran
         self._view_id = ""
@@ -102,6 +105,7 @@ class Supervisor:
             me = self._observe()
             if me.state is State.PRIMARY and me.synced:
                 self._finish_start()
+            self._restart_grace_period_on_progress(me)
             settled = me.state in (State.PRIMARY, State.UNKNOWN)
             self._handle(decide(me, () if settled else self._peers(), datadir.read_startup_orders(me.name)), me.state)
             poll_fast = (
@@ -114,6 +118,12 @@ class Supervisor:
             else:
                 pause_s = 1.0
             self._processes.sleep(pause_s)
+
+    def _restart_grace_period_on_progress(self, me: Report) -> None:
+        """Keep a server running while it applies an IST, during which MariaDB reports it as non-primary."""
+        if me.state is State.NON_PRIMARY and me.seqno != self._seqno:
+            self._seqno = me.seqno
+            self._decided_at = time.monotonic()
 
     def _start_services(self) -> None:
         settings = self._settings
@@ -315,7 +325,9 @@ class Supervisor:
         self._publish(state=State.UNKNOWN)
         # A server that has not finished initializing ignores SIGTERM, so it needs SIGKILL.
         stop_signal = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
-        self._processes.stop_server(stop_signal, self._settings.timeout_s)
+        # A server that waits for its donor's connection leaves the group on SIGTERM, but never exits.
+        timeout_s = _LEAVE_TIMEOUT_S if links.is_waiting_for_donor() else self._settings.timeout_s
+        self._processes.stop_server(stop_signal, timeout_s)
         # Kill any state transfer script. Also kill the agent, so that it restarts without state from the old server.
         subprocess.run(["pkill", "-KILL", "--euid", "mysql"], check=False)
         SOCKET.unlink(missing_ok=True)
