@@ -54,7 +54,8 @@ def test_a_joiner_that_its_donor_never_reached_is_restarted(lab):
         f"until docker logs --since $since {member} 2>&1 | grep -q 'Requesting state transfer: success'; "
         f"do sleep 0.05; done; {network} iptables -I {ALL_PACKETS}"
     )
-    wait_for_size(lab, source, 3)
+    logs = f"docker logs {container(lab, source)} 2>&1"
+    until(lambda: f"(galera-{node}) failed" in lab.machine(source).sh(logs), pause=0.5)
     wait_for_size(lab, source, 2)
     machine.sh(f"{network} iptables -D {ALL_PACKETS}; {network} iptables -D {IST_PACKETS}")
     wait_for_size(lab, source, 3)
