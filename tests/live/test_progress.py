@@ -15,12 +15,12 @@ from .test_stalls import FOLDER, reader, root
 pytestmark = pytest.mark.long
 TIMEOUT_S = 40
 #: Pauses the upgrade 20 times for 5 s. After each pause, the upgrade runs until its log has grown.
-SLOW_UPGRADE = """until pkill -STOP mariadb-check; do sleep 0.05; done
-for pause in $(seq 20); do
+#: The upgrade starts mariadb-check several times, so each pause first waits until that program is running.
+SLOW_UPGRADE = """for pause in $(seq 20); do
+  until pkill -STOP mariadb-check; do sleep 0.01; done
   sleep 5; size=$(stat -c %s {log}); pkill -CONT mariadb-check
   while [ $(stat -c %s {log}) = $size ]; do sleep 0.01; done
-  pkill -STOP mariadb-check
-done; pkill -CONT mariadb-check"""
+done"""
 
 
 @pytest.fixture(scope="module")
