@@ -77,7 +77,7 @@ def test_a_slow_transfer_is_not_interrupted(lab):
     inserts = "FOR id IN 1..1000 DO INSERT INTO missed VALUES (id, REPEAT(RANDOM_BYTES(1000), 30)); END FOR"
     root(lab, source, f"DELIMITER //\n{inserts}")
     for donor in set(NODES) - {node}:
-        lab.machine(donor).sh(throttle_command(donor, 100, port=4568))
+        lab.machine(donor).sh(throttle_command(donor, 200, port=4568))
 
     machine.sh(f"{network} iptables -D {ALL_PACKETS}")
     until(lambda: is_joining(lab, node), pause=0.5)
