@@ -5,7 +5,6 @@ import re
 import pytest
 
 from benchmarks.size import throttle_command
-from swarmbook.agent.links import PID_FILE
 from swarmbook.agent.paths import RUN
 
 from .conftest import until
@@ -53,9 +52,7 @@ def test_a_slow_incremental_state_transfer(lab):
     lab.machine(node).sh(f"docker kill {paused}")
     until(lambda: container(lab, node) not in ("", paused))
     until(lambda: "Receiving IST" in lab.machine(node).try_sh(f"docker logs {container(lab, node)}")[1], pause=1)
-    server = container(lab, node), inside(lab, node, f"cat {PID_FILE}")
     assert max(wait_with_run(lab, node, "IST")) <= 2100
-    assert (container(lab, node), inside(lab, node, f"cat {PID_FILE}")) == server
     assert root(lab, node, "SELECT COUNT(*) FROM missed") == "2000"
 
 

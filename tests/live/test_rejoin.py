@@ -1,4 +1,4 @@
-"""A running member rejoins by IST after a network partition. MariaDB reports it as non-primary until the IST ends."""
+"""A member rejoins by IST. MariaDB reports it as non-primary until it has applied a membership change."""
 
 import time
 
@@ -9,7 +9,7 @@ from swarmbook.agent.links import PID_FILE
 
 from .conftest import until
 from .test_endpoint import NODES, agent_status, container, inside, writer
-from .test_stalls import reader, root
+from .test_stalls import reader, root, session
 
 pytestmark = pytest.mark.long
 ALL_PACKETS = "INPUT ! -i lo -j DROP"
@@ -67,22 +67,23 @@ def test_a_joiner_that_its_donor_never_reached_is_restarted(lab):
     assert root(lab, node, "SELECT id FROM unreached") == "1"
 
 
-def test_a_slow_transfer_is_not_interrupted(lab):
+def test_a_member_that_was_behind_when_it_was_killed_finishes_a_slow_transfer(lab):
     node, source = reader(lab), writer(lab)
-    machine, network = lab.machine(node), in_network(lab, node)
-    server = container(lab, node), inside(lab, node, f"cat {PID_FILE}")
-    machine.sh(f"{network} iptables -I {ALL_PACKETS}")
-    wait_for_size(lab, source, 2)
+    machine, killed = lab.machine(node), container(lab, node)
     root(lab, source, "CREATE TABLE missed (id INT PRIMARY KEY, filler BLOB)")
+    session(lab, node, "FLUSH TABLES WITH READ LOCK; SELECT SLEEP(600)")
     inserts = "FOR id IN 1..1000 DO INSERT INTO missed VALUES (id, REPEAT(RANDOM_BYTES(1000), 30)); END FOR"
     root(lab, source, f"DELIMITER //\n{inserts}")
     for donor in set(NODES) - {node}:
         lab.machine(donor).sh(throttle_command(donor, 200, port=4568))
 
-    machine.sh(f"{network} iptables -D {ALL_PACKETS}")
+    machine.sh(f"docker kill {killed}")
+    until(lambda: container(lab, node) not in ("", killed))
     until(lambda: is_joining(lab, node), pause=0.5)
+    server = container(lab, node), inside(lab, node, f"cat {PID_FILE}")
     started = time.monotonic()
+    until(lambda: agent_status(lab, node).get("component") == "Primary", pause=1)
+    assert time.monotonic() - started > GRACE_S, "the member became primary too soon"
     until(lambda: agent_status(lab, node).get("reader"), pause=1)
-    assert time.monotonic() - started > 1.5 * GRACE_S, "the transfer was not slow"
     assert (container(lab, node), inside(lab, node, f"cat {PID_FILE}")) == server
     assert root(lab, node, "SELECT COUNT(*) FROM missed") == "1000"
