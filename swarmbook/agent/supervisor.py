@@ -120,7 +120,7 @@ class Supervisor:
             self._processes.sleep(pause_s)
 
     def _restart_grace_period_on_progress(self, me: Report) -> None:
-        """Keep a server running while it applies an IST, during which MariaDB reports it as non-primary."""
+        """Keep a server running while it applies an IST. It is non-primary until it reaches a membership change."""
         if me.state is State.NON_PRIMARY and me.seqno != self._seqno:
             self._seqno = me.seqno
             self._decided_at = time.monotonic()
