@@ -1,4 +1,4 @@
-"""Read the state of Galera's connections from the kernel's TCP table, mainly to detect that another server has exited.
+"""Detect that another member's server has exited, from the kernel's table of TCP connections.
 
 When a process exits, the kernel closes its connections, and the peers notice at once. Galera ignores this: it
 reconnects and waits for the suspect timeout. A power failure or a network partition closes nothing, so it is not
@@ -23,9 +23,6 @@ PID_FILE = Path("/run/mysqld/mysqld.pid")
 _PORT = f":{4567:04X}"
 #: The TCP state ESTABLISHED, as written in /proc/net/tcp.
 _ESTABLISHED = "01"
-#: The end of the local address, the remote address and the state of a socket that listens on the IST port.
-_IST_LISTENER = f":{4568:04X} 00000000:0000 0A "
-_TCP_TABLE = Path("/proc/net/tcp")
 
 
 class Links:
@@ -86,8 +83,3 @@ def parse_connections(table: str) -> dict[str, str]:
         for _, local, remote, state, *_, inode, _ in lines
         if state == _ESTABLISHED and _PORT in (local[-5:], remote[-5:])
     }
-
-
-def is_waiting_for_donor() -> bool:
-    """Tell whether the server has requested an IST, and no donor has connected. Galera listens only until then."""
-    return _IST_LISTENER in _TCP_TABLE.read_text("ascii")

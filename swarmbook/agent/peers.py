@@ -78,9 +78,8 @@ def read_report(address: str, answer: bytes) -> Report | None:
             writer=bool(body.get("writer") or body.get("leaving")),
             address=address,
             donor=body.get("state") == "Donor/Desynced",
-            seqno=int(body.get("position", 0)),
         )
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError, OverflowError):
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return None
 
 

@@ -10,7 +10,7 @@ import sys
 import time
 from dataclasses import replace
 
-from swarmbook.agent import bootstrap, certificates, datadir, links, peers, time_zones, vitals
+from swarmbook.agent import bootstrap, certificates, datadir, ist_receiver, peers, time_zones, vitals
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP_SIZE
 from swarmbook.agent.history import DatadirCondition, DatadirState, Position
 from swarmbook.agent.paths import DATA, READY_MARKER, REPORT_FILE, ROOT, RUN, SOCKET, STARTING_MARKER, VISIBLE_IN_DNS
@@ -56,7 +56,7 @@ class Supervisor:
         self._report = Report(settings.member)
         self._decision = Decision()
         self._decided_at = 0.0
-        self._seqno = 0
+        self._ist_bytes = 0
         self._published = ""
         self._recovered = ""  # the position from InnoDB recovery, if it ran
         self._view_id = ""
@@ -105,7 +105,8 @@ class Supervisor:
             me = self._observe()
             if me.state is State.PRIMARY and me.synced:
                 self._finish_start()
-            self._restart_grace_period_on_progress(me)
+            if me.state is State.NON_PRIMARY:
+                self._extend_grace_period_during_ist()
             settled = me.state in (State.PRIMARY, State.UNKNOWN)
             self._handle(decide(me, () if settled else self._peers(), datadir.read_startup_orders(me.name)), me.state)
             poll_fast = (
@@ -119,10 +120,14 @@ class Supervisor:
                 pause_s = 1.0
             self._processes.sleep(pause_s)
 
-    def _restart_grace_period_on_progress(self, me: Report) -> None:
-        """Keep a server running while it applies an IST. It is non-primary until it reaches a membership change."""
-        if me.state is State.NON_PRIMARY and me.seqno != self._seqno:
-            self._seqno = me.seqno
+    def _extend_grace_period_during_ist(self) -> None:
+        """Keep a server running while an IST arrives. The server is non-primary until it applies a membership change.
+
+        Its position would not show the progress, because an IST first refills the certification index.
+        """
+        received = ist_receiver.received_bytes()
+        if received != self._ist_bytes:
+            self._ist_bytes = received
             self._decided_at = time.monotonic()
 
     def _start_services(self) -> None:
@@ -326,7 +331,7 @@ class Supervisor:
         # A server that has not finished initializing ignores SIGTERM, so it needs SIGKILL.
         stop_signal = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
         # A server that waits for its donor's connection leaves the group on SIGTERM, but never exits.
-        timeout_s = _LEAVE_TIMEOUT_S if links.is_waiting_for_donor() else self._settings.timeout_s
+        timeout_s = _LEAVE_TIMEOUT_S if ist_receiver.is_waiting_for_donor() else self._settings.timeout_s
         self._processes.stop_server(stop_signal, timeout_s)
         # Kill any state transfer script. Also kill the agent, so that it restarts without state from the old server.
         subprocess.run(["pkill", "-KILL", "--euid", "mysql"], check=False)
