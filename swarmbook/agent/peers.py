@@ -78,8 +78,9 @@ def read_report(address: str, answer: bytes) -> Report | None:
             writer=bool(body.get("writer") or body.get("leaving")),
             address=address,
             donor=body.get("state") == "Donor/Desynced",
+            seqno=int(body.get("position", 0)),
         )
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError, OverflowError):
         return None
 
 

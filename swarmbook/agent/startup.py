@@ -69,6 +69,7 @@ class Report:
         writer: It is the writer, or is handing over.
         address: Its address on the overlay network.
         donor: It is sending a state transfer, or is desynced for a backup.
+        seqno: The last transaction that its running server has committed.
     """
 
     name: str
@@ -83,6 +84,7 @@ class Report:
     writer: bool = False
     address: str = ""
     donor: bool = False
+    seqno: int = 0
 
 
 @dataclass(frozen=True)

@@ -56,7 +56,7 @@ class Supervisor:
         self._report = Report(settings.member)
         self._decision = Decision()
         self._decided_at = 0.0
-        self._ist_bytes = 0
+        self._ist_progress = (0, 0)
         self._published = ""
         self._recovered = ""  # the position from InnoDB recovery, if it ran
         self._view_id = ""
@@ -106,7 +106,7 @@ class Supervisor:
             if me.state is State.PRIMARY and me.synced:
                 self._finish_start()
             if me.state is State.NON_PRIMARY:
-                self._extend_grace_period_during_ist()
+                self._extend_grace_period_during_ist(me)
             settled = me.state in (State.PRIMARY, State.UNKNOWN)
             self._handle(decide(me, () if settled else self._peers(), datadir.read_startup_orders(me.name)), me.state)
             poll_fast = (
@@ -120,14 +120,15 @@ class Supervisor:
                 pause_s = 1.0
             self._processes.sleep(pause_s)
 
-    def _extend_grace_period_during_ist(self) -> None:
-        """Keep a server running while an IST arrives. The server is non-primary until it applies a membership change.
+    def _extend_grace_period_during_ist(self, me: Report) -> None:
+        """Keep a server running while an IST advances. The server is non-primary until it applies a membership change.
 
-        Its position would not show the progress, because an IST first refills the certification index.
+        Only the received bytes grow while an IST refills the certification index. Only the seqno grows while the
+        appliers work through their queue.
         """
-        received = ist_receiver.received_bytes()
-        if received != self._ist_bytes:
-            self._ist_bytes = received
+        progress = (ist_receiver.received_bytes(), me.seqno)
+        if progress != self._ist_progress:
+            self._ist_progress = progress
             self._decided_at = time.monotonic()
 
     def _start_services(self) -> None:

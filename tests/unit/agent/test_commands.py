@@ -50,8 +50,8 @@ def test_the_servers_state_overrides_the_supervisors_report(member):
     assert read(json.loads(member.answer("/")[1])) == replace(
         RESUMING, state=State.PRIMARY, history=TICKET, synced=True
     )
-    member.status = Status(component="non-Primary")
-    assert read(json.loads(member.answer("/")[1])) == replace(RESUMING, state=State.NON_PRIMARY)
+    member.status = Status(component="non-Primary", position=7)
+    assert read(json.loads(member.answer("/")[1])) == replace(RESUMING, state=State.NON_PRIMARY, seqno=7)
 
 
 def test_the_metrics_name_the_missing_member_and_count_diverged_datadirs(member, tmp_path, monkeypatch):

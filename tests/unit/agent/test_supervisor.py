@@ -4,16 +4,18 @@ The server and the other programs are replaced. The file ibdata1 holds the posit
 """
 
 import contextlib
+import itertools
 import json
 import os
 import shutil
 import subprocess
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from swarmbook.agent import bootstrap, datadir, paths, peers, settings, supervisor
+from swarmbook.agent import bootstrap, datadir, ist_receiver, paths, peers, settings, supervisor
 from swarmbook.agent.history import NO_POSITION, DatadirCondition, DatadirState, Position
 from swarmbook.agent.processes import ServerExited, StartFailed, StopRequested
 from swarmbook.agent.startup import Report, State
@@ -85,7 +87,7 @@ class Member:
         supervisor.SOCKET.touch()
 
     def stop_server(self, *_):
-        pass
+        self.killed.append("server")
 
     def keep_running(self, *_):
         pass
@@ -278,3 +280,28 @@ def test_the_supervisor_kills_a_hung_agent_but_not_an_agent_that_is_starting(mem
     member.write(data(9))
     member.boot(serving(), rounds=1 + supervisor.MAX_AGENT_TIMEOUTS)
     assert member.killed == killed
+
+
+@pytest.mark.parametrize(
+    ("bytes_per_round", "commits_per_round", "restarted"),
+    [(0, 0, True), (1, 0, False), (0, 1, False)],
+    ids=["stuck", "receiving", "applying"],
+)
+def test_a_non_primary_server_is_restarted_only_if_its_ist_makes_no_progress(
+    member, monkeypatch, bytes_per_round, commits_per_round, restarted
+):
+    received = itertools.count(step=bytes_per_round)
+    seqnos = itertools.count(step=commits_per_round)
+
+    def reports(addresses):
+        if "127.0.0.1" in addresses:
+            return [Report("a", State.NON_PRIMARY, history=OLD, seqno=next(seqnos))]
+        return member.peers
+
+    monkeypatch.setattr(peers, "reports", reports)
+    monkeypatch.setattr(ist_receiver, "received_bytes", received.__next__)
+    one_second_per_round = SimpleNamespace(monotonic=lambda: -float(member.rounds), time_ns=time.time_ns)
+    monkeypatch.setattr(supervisor, "time", one_second_per_round)
+    member.write(data(9))
+    member.boot(serving(), rounds=60)
+    assert ("server" in member.killed) is restarted
