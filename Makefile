@@ -38,7 +38,7 @@ run: $(READY) ## build and verify the cluster in params/lab.yaml, and leave it r
 # They are not login shells, which would reset PATH.
 .PHONY: book
 book: $(BOOK) ## open the notebooks in JupyterLab
-	@[ ! -d .git ] || { cp tools/clean_notebook.py .git/ && git config filter.notebook.clean 'python3 .git/clean_notebook.py'; } || true
+	@[ ! -d .git ] || { cp tools/clean_notebook.py .git/ && git config filter.notebook.clean 'python3 "$$(git rev-parse --git-common-dir)/clean_notebook.py"'; } || true
 	@book="$${SWARMBOOK_HOME:-$(CURDIR)}"; PATH="$(CURDIR)/.venv-book/bin:$$PATH" exec .venv-book/bin/jupyter lab \
 		$(if $(filter 0,$(shell id -u)),--allow-root) --ServerApp.root_dir="$$book" --LabApp.default_url=/lab/tree/notebooks/00_start_here.ipynb \
 		--ServerApp.terminado_settings="{'shell_command': ['/bin/sh', '-c', 'cd \"$$book\"; exec \"$${SHELL:-/bin/sh}\"']}"

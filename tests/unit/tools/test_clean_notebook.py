@@ -51,7 +51,7 @@ def test_git_sees_only_changes_to_cell_sources(root: Path, tmp_path: Path, monke
     assert git("rev-parse", "--git-dir") == ".git\n"
     # Enable the filter as `make book` does.
     (line,) = (line for line in (root / "Makefile").read_text().splitlines() if "filter.notebook.clean" in line)
-    command = line.removeprefix("\t@")
+    command = line.removeprefix("\t@").replace("$$", "$")
     subprocess.run(["sh", "-c", command], cwd=tmp_path, check=True)
     git("add", ".")
     git("commit", "-qm", "the book")
@@ -63,3 +63,8 @@ def test_git_sees_only_changes_to_cell_sources(root: Path, tmp_path: Path, monke
     path.write_text(path.read_text().replace("wait_timeout: int = 300", "wait_timeout: int = 600"))
     assert git("status", "--porcelain") == " M notebooks/05_verify_swarm.ipynb\n"
     assert "said" not in git("diff")
+
+    # `make release` uses a linked worktree, in which .git is a file.
+    git("worktree", "add", "-q", "--detach", "linked")
+    run_and_save(tmp_path / "linked" / "notebooks" / path.name)
+    assert git("-C", "linked", "diff") == ""
