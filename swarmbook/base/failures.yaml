@@ -482,7 +482,7 @@ name-lost:
     On a manager, run `docker service update --force SERVICE` for each service that `swarmbook status PARAMS` names, in that order. This restarts the member, so wait until it is Synced before you restart another member. A member whose node resolves no other member waits until you restart one of those.
     Until then, a running endpoint keeps the member, and closes its sessions once after two minutes. An endpoint cannot find the member if it starts later, or if the member was unreachable at the end of those two minutes.
     The same command restores the names of any other service.
-    If `status` shows "names not checked", the lookup failed in that node's anchor container. Find the cause with `docker service ps NETWORK-overlay_anchor`.
+    If `status` shows "names not checked", the lookup on that node failed. It runs in the idle container that attaches the node to the overlay, so check `docker service ps NETWORK-overlay_anchor`.
   test: tests/live/test_lost_names.py::test_a_lost_name_is_reported_and_the_endpoint_keeps_its_writer
 
 image-self-test-failed:

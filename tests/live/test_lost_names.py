@@ -2,14 +2,13 @@
 
 import contextlib
 import ipaddress
-import json
 import re
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from swarmbook.model.checks import Check
+from swarmbook.record.reader import read_record
 
 from .conftest import until
 from .test_endpoint import NODES, READER, WRITER, Load, connect, container, inside, writer
@@ -17,7 +16,6 @@ from .test_endpoint import NODES, READER, WRITER, Load, connect, container, insi
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 PROXY = "galera-endpoint_writer"
 WITHOUT_MEMBER = "e4"
-CHECK_FIELDS = ("host", "name", "wanted", "seen", "ok")
 
 
 @pytest.fixture(scope="module")
@@ -106,9 +104,8 @@ def anchor_service(cluster):
 
 def untested_hosts(cluster):
     cluster.book("verify", "--only", "08").expect(0)
-    events = map(json.loads, (cluster.runs[-1] / "ledger.jsonl").read_text().splitlines())
-    checks = [Check(*map(event.get, CHECK_FIELDS)) for event in events if event["event"] == "check"]
-    return {check.host for check in checks if check.result == "not tested"}
+    checks = read_record(cluster.runs[-1]).checks
+    return {check.host for _, check in checks if check.result == "not tested"}
 
 
 def test_a_node_on_which_the_lookup_fails_is_reported_as_not_checked(cluster):

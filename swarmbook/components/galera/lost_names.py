@@ -62,7 +62,9 @@ def find_lost_names(
         if addresses is not None:
             missing = [owner for owner, own in published.items() if own and own.isdisjoint(addresses)]
             lost[node] = [member_name(params, owner) for owner in missing]
-    return lost, [node for node, addresses in (published | resolved).items() if addresses is None]
+    lookups = published | resolved
+    unchecked = [node for node, addresses in lookups.items() if addresses is None]
+    return lost, unchecked
 
 
 def nodes_lacking_names(params: Params, lost_names: Mapping[str, Collection[str]]) -> dict[str, list[str]]:
@@ -112,5 +114,5 @@ def lost_name_checks(params: Params, lost_names: Mapping[str, Collection[str]]) 
 
 def unchecked_name_checks(nodes: Collection[str]) -> list[Check]:
     """Return a row for each node on which the lookup of a name failed."""
-    seen = "not compared: the lookup failed in the node's anchor container"
+    seen = "not compared: the lookup on this node failed"
     return [Check(node, "the members' names", wanted="resolve on every node", seen=seen, ok=True) for node in nodes]
