@@ -385,6 +385,7 @@ def main(arguments: list[str]) -> int:
             ROOT / "CONTRIBUTING.md",
             ROOT / "CHANGELOG.md",
             *sorted((ROOT / "docs").glob("*.md")),
+            *sorted((ROOT / "docs" / "internals").glob("*.md")),
         ]
         findings += [Finding(page, None, what) for page in pages for _, what in _check_page(page)]
     for finding in findings:

@@ -36,6 +36,8 @@ _SHIPPED_PATTERNS = (
     "docs/*.png",
     "docs/ci/*",
     "docs/decisions/*.md",
+    "docs/internals/*.md",
+    "docs/internals/decisions/*.md",
 )
 _SHARE_FOLDER = "share/swarmbook/"
 #: This file is installed in the share folder but never copied, because a project may have its own file of that name.

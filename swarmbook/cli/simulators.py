@@ -53,7 +53,7 @@ def _parse_faults(context: click.Context, option: click.Parameter, texts: tuple[
     callback=_parse_faults,
     metavar="FAULT",
     help="Inject a fault: KIND[,on=NAME][,times=N][,seconds=S]. NAME is an API method or a host name. For the values of"
-    " KIND, see docs/cloud-simulator.md.",
+    " KIND, see docs/internals/cloud-simulator.md.",
 )
 @click.option("--behave", is_flag=True, help="Clear all injected faults.")
 @click.option(

@@ -7,7 +7,7 @@
         def world(self):
             yield World(make=lambda cluster: MyProvider(book_of(cluster)), stop=my_stop, keep=my_keep)
 
-``docs/add-a-provider.md`` describes the contract that these tests check.
+``docs/internals/add-a-provider.md`` describes the contract that these tests check.
 """
 
 from __future__ import annotations

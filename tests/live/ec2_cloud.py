@@ -1,6 +1,6 @@
 """A simulated EC2 account. moto's server provides the API, and each instance boots as a lab machine.
 
-docs/cloud-simulator.md describes how these machines imitate real instances.
+docs/internals/cloud-simulator.md describes how these machines imitate real instances.
 """
 
 import contextlib

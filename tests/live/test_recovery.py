@@ -1,6 +1,6 @@
 """Power cuts and outages: when members resume by themselves, and what an operator decides.
 
-Several of these tests confirm the simulator's assumptions about Galera; docs/startup-simulator.md lists which.
+Several of these tests confirm the simulator's assumptions about Galera; docs/internals/startup-simulator.md lists which.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A model of Galera and InnoDB, and the safety rules. docs/startup-simulator.md lists the assumptions that it makes."""
+"""A model of Galera and InnoDB, and the safety rules. docs/internals/startup-simulator.md lists the assumptions that it makes."""
 
 from __future__ import annotations
 

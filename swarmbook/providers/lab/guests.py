@@ -1,4 +1,4 @@
-"""Lab machines that boot like cloud guests, with the real cloud-init. docs/cloud-simulator.md lists their traits."""
+"""Lab machines that boot like cloud guests, with the real cloud-init. docs/internals/cloud-simulator.md lists their traits."""
 
 from __future__ import annotations
 

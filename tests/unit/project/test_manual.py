@@ -24,7 +24,7 @@ def test_yaml_examples_use_existing_parameters() -> None:
 
 
 def test_every_design_decision_that_the_code_cites_has_a_heading_in_the_manual() -> None:
-    pages = "\n".join(page.read_text() for page in (ROOT / "docs" / "decisions").glob("*.md"))
+    pages = "\n".join(page.read_text() for page in (ROOT / "docs" / "internals" / "decisions").glob("*.md"))
     headings = re.findall(r"^## (\d{4}) ", pages, re.MULTILINE)
     sources = [path for pattern in ("*.py", "*.yaml") for path in (ROOT / "swarmbook").rglob(pattern)]
     cited = {number for path in sources for number in re.findall(r"decision (\d{4})", path.read_text())}
