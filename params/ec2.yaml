@@ -42,7 +42,7 @@ mariadb_sizing: auto
 certificate_days: 1460
 certificate_renew_days: 180
 
-# Backups that run inside the cluster. They require an append-only repository; see docs/scheduled-backups.md.
+# Backups that run inside the cluster. They require an append-only repository; see docs/backup.md#scheduled-backups.
 # with_backups: true
 # backup_repository: sftp:backup@nas.example:/srv/restic/prod
 # backup_node_repository: rest:https://nas.example:8000/prod/

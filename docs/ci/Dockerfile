@@ -1,4 +1,4 @@
-# swarmbook as an image, for pipelines whose jobs run in containers. See docs/ci.md.
+# swarmbook as an image, for pipelines whose jobs run in containers. See docs/team.md#run-from-ci.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 RUN set -eu; \

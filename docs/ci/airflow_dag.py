@@ -1,6 +1,6 @@
 """An Airflow DAG: each night the cluster is compared with its parameters, verified and backed up.
 
-See docs/ci.md for the worker's requirements.
+See docs/team.md#run-from-ci for the worker's requirements.
 """
 
 import os

@@ -1,5 +1,5 @@
 # .github/workflows/swarmbook.yml: plan on a pull request, apply the approved plan, verify each night.
-# See docs/ci.md for the runner's requirements.
+# See docs/team.md#run-from-ci for the runner's requirements.
 name: swarmbook
 
 on:

@@ -1,5 +1,5 @@
 # .gitlab-ci.yml: plan on a merge request, apply the approved plan, verify each night (a pipeline schedule).
-# See docs/ci.md for the runner's requirements.
+# See docs/team.md#run-from-ci for the runner's requirements.
 variables:
   SWARMBOOK_HOME: /srv/swarmbook
   PARAMS: params/shop.yaml

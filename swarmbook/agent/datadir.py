@@ -78,7 +78,7 @@ def make_folder(path: Path, mode: str = "0750", owner: str = "mysql") -> None:
 
 
 def make_datadir(path: Path = DATA) -> None:
-    """Create a datadir without copy-on-write, which nearly doubles btrfs's writes per flush (docs/disks.md)."""
+    """Create a datadir without copy-on-write, which nearly doubles btrfs's writes per flush (docs/your-own-hosts.md)."""
     make_folder(path)
     subprocess.run(["chattr", "+C", path], stderr=subprocess.DEVNULL, check=False)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-#: The member's data folder, which root owns. ``docs/startup.md`` lists the files in this folder.
+#: The member's data folder, which root owns. ``docs/recovery.md#how-members-start`` lists the files in this folder.
 ROOT = Path("/var/lib/galera")
 DATA = ROOT / "data"
 #: Galera rewrites this file whenever it installs a primary view.

@@ -280,7 +280,7 @@ REQUIREMENTS = (
     Requirement(
         "schedule",
         "backups run inside the cluster, without this computer",
-        f"set with_backups: true and backup_node_login (see docs/scheduled-backups.md); {_RUN_ADVICE}",
+        f"set with_backups: true and backup_node_login (see docs/backup.md#scheduled-backups); {_RUN_ADVICE}",
         lambda facts: _check_deployed(facts, backup_stack(facts.params), facts.params.with_backups),
     ),
     Requirement(

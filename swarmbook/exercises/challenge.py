@@ -1,4 +1,4 @@
-"""Start, check and reset a challenge. docs/exercises.md describes the commands."""
+"""Start, check and reset a challenge. docs/notebooks.md#exercises describes the commands."""
 
 from __future__ import annotations
 

@@ -151,7 +151,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
                 "scheduled backups require a rest: or s3: repository, and a login for the nodes",
                 where="backup_repository and backup_node_login",
                 wanted="a login of the form USER:PASSWORD or KEY_ID:SECRET_KEY",
-                next="correct these parameters (see docs/scheduled-backups.md); then: swarmbook run PARAMS --only 11",
+                next="correct these parameters (see docs/backup.md#scheduled-backups); then: swarmbook run PARAMS --only 11",
             )
         register(login.reveal().partition(":")[2])
         password = book.cluster.secret(f"{name}-account")

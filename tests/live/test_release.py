@@ -29,7 +29,7 @@ def sh(command: str, cwd: Path, **environment: str) -> subprocess.CompletedProce
 
 
 def check_ci_image(dist: Path, tmp_path: Path, docker: Any) -> None:
-    """Build and run the CI image, as docs/ci.md describes.
+    """Build and run the CI image, as docs/team.md#run-from-ci describes.
 
     The base image gets this computer's CA certificates, because pip contacts the index from inside it.
     """

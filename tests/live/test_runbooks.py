@@ -85,7 +85,7 @@ def test_the_readme_works_without_root_and_leaves_nothing_on_the_hosts(lab: Lab,
     ]
     nbformat.write(nbformat.v4.new_notebook(cells=cells), computer.project / "report.ipynb")
     section = (ROOT / "README.md").read_text().partition("## Runbooks without a cluster")[2].partition("\n## ")[0]
-    section += (ROOT / "docs/runbooks.md").read_text().partition("## Require an approval")[2].partition("\n## ")[0]
+    section += (ROOT / "docs/own-notebooks.md").read_text().partition("## Require an approval")[2].partition("\n##")[0]
     script = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
     script = script.replace("deploy@web1, deploy@web2", ", ".join(logins(lab))).replace(
         "--since 2026-11", "--since 2020-01"

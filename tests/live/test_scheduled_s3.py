@@ -23,7 +23,7 @@ from .receivers import outside_address, server
 
 pytestmark = pytest.mark.long
 KEYS = {name: secrets.token_hex(16) for name in ("operator", "nodes")}
-#: The permissions that docs/scheduled-backups.md gives the nodes.
+#: The permissions that docs/backup.md#scheduled-backups gives the nodes.
 ALLOWED = ["ListBucket", "GetBucketLocation", "GetBucketVersioning", "GetObject", "PutObject", "DeleteObject"]
 
 

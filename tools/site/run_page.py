@@ -50,7 +50,7 @@ def run_page(runs: Sequence[Path]) -> str:
     parts.append(
         "## Check it yourself\n\n"
         "Download and unpack a run, then check that it is unchanged with `swarmbook audit FOLDER`.\n"
-        "You can also [verify a run without swarmbook](docs/verify-a-run.md)."
+        "You can also [verify a run without swarmbook](docs/records.md#verify-a-run-without-swarmbook)."
     )
     return "\n\n".join(parts) + "\n"
 

@@ -1,4 +1,4 @@
-"""The RO-Crate of a run, and the commands in docs/verify-a-run.md."""
+"""The RO-Crate of a run, and the commands in docs/records.md."""
 
 from __future__ import annotations
 
@@ -55,12 +55,14 @@ def test_deployed_software_is_listed_once_with_its_hosts() -> None:
     assert consul["softwareVersion"] == "1.22.5" and consul["description"] == "deployed on sw1, sw2"
 
 
-# -- docs/verify-a-run.md ---------------------------------------------------------------------------------------------------
+# -- docs/records.md -----------------------------------------------------------------------------------------------------
 
 
 def command_blocks(root: Path) -> list[str]:
-    """Return the shell blocks of docs/verify-a-run.md."""
-    blocks = re.findall(r"^```sh\n(.*?)^```", (root / "docs" / "verify-a-run.md").read_text(), re.MULTILINE | re.DOTALL)
+    """Return the shell blocks of the section "Verify a run without swarmbook"."""
+    page = (root / "docs" / "records.md").read_text()
+    section = page.partition("\n## Verify a run without swarmbook\n")[2].partition("\n## ")[0]
+    blocks = re.findall(r"^```sh\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     assert len(blocks) == 5
     return blocks
 
