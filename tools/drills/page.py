@@ -9,10 +9,10 @@ from typing import Any
 from swarmbook.phases.drill.faults import FAULTS, UNCOVERED_FAULTS, Fault
 from swarmbook.phases.drill.run import Result
 
-_PAGE_HEADER = """<!-- Written by tools/drills from docs/drills.json: make drills. Do not edit. -->
+_PAGE_HEADER = """<!-- Written by tools/drills from docs/drills.json, measured on {date}: make drills. Do not edit. -->
 # Failure behaviour
 
-Each fault below was injected into a three-node lab while the [sample application](using-the-cluster.md#test-with-the-sample-application) wrote through the HAProxy endpoint.
+Each fault below was injected into a three-node lab with binary logs, while the [sample application](applications.md#test-with-the-sample-application) wrote through the HAProxy endpoint.
 The endpoint sends all writes to one member, the *writer*; the other members are *readers*.
 Other failure sequences [can lose data](limits.md#data-safety).
 
@@ -23,13 +23,13 @@ A drill also fails if it cannot show that its fault took hold.
 
 ## Results
 
-Measured with {machine}
+The lab's computer has {machine}.
 {seeds}
 
 - **Detected**: the time until an unaffected member saw the membership change.
 - **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the fault costs the cluster its quorum, takes two members, changes the schema or is a large transaction.
-- **Slowest transaction**: includes any retry. The client waits up to 15 s for each response.
-- **Recovered**: the time until all members served again.
+- **Slowest transaction**: the longest time that an acknowledged transaction took, including its retry. The client waits up to 15 s for each response, and abandons a transaction after one retry. An abandoned transaction is not counted, so a write pause can be longer than the slowest transaction.
+- **Recovered**: the time until all members were Synced in one component again. After a loss of quorum, writes can resume later than that, because the members must still elect a writer, and the clients must reconnect.
 - **Stale reads**: reads that missed an already acknowledged commit.
 - **Lost**: acknowledged commits missing from any member afterwards. Every commit was checked.
 
@@ -37,8 +37,6 @@ Measured with {machine}
 
 The `outvoted` drill first makes the writer's data diverge, and then commits a change that the readers cannot apply.
 That commit is acknowledged, but the cluster discards it, and you must [recover it manually](divergence.md).
-
-This lab has binary logs.
 
 ## Faults in detail
 
@@ -110,11 +108,10 @@ def render_page(results: Sequence[Result], machine: Mapping[str, Any], date: str
     table = result_rows(results)
     seeds = len({run.seed for run in results})
     unmeasured = [fault.description for name, fault in FAULTS.items() if name not in {run.fault for run in results}]
-    load_note = ", on a computer with other load" if "beside" in machine else ""
-    description = (
-        f"{machine['cores']} cores, {machine['memory_gib']:.0f} GiB, Linux {machine['kernel']}, {date}{load_note}."
-    )
+    cores = "shared cores" if "beside" in machine else "cores"
+    description = f"{machine['cores']} {cores}, {machine['memory_gib']:.0f} GiB and Linux {machine['kernel']}"
     return _PAGE_HEADER.format(
+        date=date,
         machine=description,
         seeds="Each fault was run once."
         if seeds == 1
