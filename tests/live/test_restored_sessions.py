@@ -24,7 +24,7 @@ STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "2000"))
 SEED = int(os.environ.get("SWARMBOOK_GENERATED_SEED", "1"))
 _ADMINISTRATOR_STATEMENTS = 60
 _COMMENT_FIELD = 9
-#: A restore computes these with the default time zone: see docs/limits.md.
+#: A restore computes these with the default time zone: see docs/schema.md.
 _STORED_COLUMN = re.compile(r"\s*`(\w+)` .* GENERATED ALWAYS AS .* STORED")
 
 
