@@ -67,7 +67,7 @@ PAGES = {
 _LINK = re.compile(r"\]\(([^)\s]+)\)|<img src=\"([^\"]+)\"")
 
 
-def _anchors(page: Path) -> set[str]:
+def anchors_of(page: Path) -> set[str]:
     """Return a page's link anchors: its headings as GitHub converts them, and explicit IDs."""
     text = page.read_text(encoding="utf-8")
     prose = re.sub(r"^```.*?^```", "", text, flags=re.MULTILINE | re.DOTALL)
@@ -86,7 +86,7 @@ def broken_links() -> list[str]:
                 continue
             name, _, anchor = link.partition("#")
             target = (page.parent / name).resolve() if name else page
-            if not target.exists() or (anchor and target.suffix == ".md" and anchor not in _anchors(target)):
+            if not target.exists() or (anchor and target.suffix == ".md" and anchor not in anchors_of(target)):
                 broken.append(f"{page.relative_to(ROOT)}: broken link: {link}")
     return broken
 
