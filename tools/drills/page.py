@@ -108,7 +108,7 @@ def render_page(results: Sequence[Result], machine: Mapping[str, Any], date: str
     table = result_rows(results)
     seeds = len({run.seed for run in results})
     unmeasured = [fault.description for name, fault in FAULTS.items() if name not in {run.fault for run in results}]
-    cores = "shared cores" if "beside" in machine else "cores"
+    cores = "cores (not reserved for the lab)" if "beside" in machine else "cores"
     description = f"{machine['cores']} {cores}, {machine['memory_gib']:.0f} GiB and Linux {machine['kernel']}"
     return _PAGE_HEADER.format(
         date=date,
