@@ -27,10 +27,21 @@ _VARIABLES = {
     "GALERA_GCACHE_MB": ("[0-9]+", "128"),
     "GALERA_JOIN_TIMEOUT": ("[0-9]+", "300"),
     "GALERA_FOUNDING": (".*", ""),
+    # The image sets this variable.
+    "GALERA_CORRECTIONS": ("yes|no", "yes"),
 }
 _WAN_TIMEOUTS = Timeouts(suspect_s=30.0, inactive_s=60.0, keepalive_s=3.0, join_retrans_s=1.0, install_s=60.0)
 #: A copy of the operator's settings, which the state transfer scripts can read as the user mysql.
 _CUSTOM_CONFIG = RUN / "galera.cnf"
+
+_STOCK_PROVIDER = "wsrep_provider = /usr/lib/galera/libgalera_smm.so"
+_CORRECTED_PROVIDER = """\
+# Galera, with corrections to what the server replicates
+wsrep_provider = /usr/lib/galera/safe_ddl.so
+plugin_load_add = prefer_innodb
+plugin_load_add = force_binlog
+# The server must not run without it
+force_binlog = FORCE_PLUS_PERMANENT"""
 
 _CONFIG_TEMPLATE = """\
 [client]
@@ -44,10 +55,6 @@ pid_file = /run/mysqld/mysqld.pid
 tmpdir = {root}/tmp
 local_infile = OFF
 plugin_load_add = auth_ed25519
-plugin_load_add = prefer_innodb
-plugin_load_add = force_binlog
-# The server must not run without it
-force_binlog = FORCE_PLUS_PERMANENT
 # Tells the agent which session blocks a handover
 plugin_load_add = metadata_lock_info
 bind_address = 0.0.0.0
@@ -68,6 +75,7 @@ innodb_autoinc_lock_mode = 2
 default_storage_engine = InnoDB
 binlog_format = ROW
 wsrep_slave_threads = 2
+{provider}
 ssl_ca = {tls}/client_ca.pem
 ssl_cert = {tls}/server_cert.pem
 ssl_key = {tls}/server_key.pem
@@ -77,8 +85,6 @@ require_secure_transport = ON
 
 [mariadbd]
 wsrep_on = ON
-# Galera, with corrections to how it replicates schema changes
-wsrep_provider = /usr/lib/galera/safe_ddl.so
 wsrep_provider_options = "{options}"
 wsrep_cluster_name = {cluster}
 wsrep_cluster_address = gcomm://{peers}
@@ -129,6 +135,7 @@ class Settings:
         tls: The directory of its certificates.
         custom_config: The operator's server settings.
         connect_limit: The socat option that limits a connection attempt.
+        has_corrections: Whether the image has the plugins and the provider that correct the server.
     """
 
     cluster: str
@@ -145,6 +152,7 @@ class Settings:
     tls: Path
     custom_config: str
     connect_limit: str
+    has_corrections: bool = True
 
     def custom_value(self, name: str) -> str | None:
         """Return the operator's value for a server variable, or None if it is not set."""
@@ -194,6 +202,7 @@ class Settings:
             extra_lines = [*extra_lines, f"gtid_domain_id = {100_000 + checksum % 900_000}"]
         return _CONFIG_TEMPLATE.format(
             **vars(self) | {"own": _CUSTOM_CONFIG, "peers": peers},
+            provider=_CORRECTED_PROVIDER if self.has_corrections else _STOCK_PROVIDER,
             socket=socket,
             data=DATA,
             root=ROOT,
@@ -245,6 +254,7 @@ def read_settings(environment: Mapping[str, str], tls: Path) -> Settings:
         tls=tls,
         custom_config=custom_config,
         connect_limit=limit,
+        has_corrections=values["GALERA_CORRECTIONS"] == "yes",
     )
 
 

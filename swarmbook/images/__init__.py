@@ -50,6 +50,10 @@ _SCHEDULER = (
 _CONSUL_ADVICE = (
     "If HashiCorp's release or signing key cannot be downloaded, a new cluster can use consul_source: debian"
 )
+_CORRECTIONS_ADVICE = (
+    "If the corrections do not compile or fail their self-test, you can run the stock server with "
+    "mariadb_corrections: false. First read docs/mariadb.md#run-the-stock-server"
+)
 _trust_lock = threading.Lock()
 
 
@@ -60,7 +64,7 @@ class Recipe:
     Args:
         name: A folder of ``swarmbook/images``.
         base: The base image, from the parameters.
-        source: The parameter ``consul_source``; for Consul's image only.
+        source: The image's variant, such as the parameter ``consul_source``.
         version: The parameter ``consul_version``; for Consul's image only.
         current_version: The cluster's current Consul version, which is used if ``version`` is empty. Not part of the
             hash, because it can only be read from a Docker Engine.
@@ -96,11 +100,12 @@ class Recipe:
 def _context(name: str) -> dict[str, bytes]:
     """Return the build context, which consists of the files in the image's folder.
 
-    The Galera image also gets the package ``swarmbook.agent``. The backup image also gets the modules that the
-    scheduler imports.
+    The Galera image also gets its subfolder and the package ``swarmbook.agent``. The backup image also gets the modules
+    that the scheduler imports.
     """
     folders = {"": files("swarmbook.images") / name}
     if name == "galera":
+        folders["corrections/"] = folders[""] / "corrections"
         folders["agent/"] = files("swarmbook.agent")
     modules = [f"{module}.py" for module in _SCHEDULER] if name == "backup" else []
     context = {f"swarmbook/{module}": files("swarmbook").joinpath(module).read_bytes() for module in modules}
@@ -247,12 +252,20 @@ def _build(
         dockerfile,
         arguments={**arguments, "BASE": base, **proxy_arguments()},
         host_network=proxy_is_local(),
-        advice=_CONSUL_ADVICE if "CONSUL_VERSION" in arguments else "",
+        advice=_build_advice(arguments),
         labels=labels,
         say=report,
         fresh=fresh,
         architecture=recipe.architecture,
     )
+
+
+def _build_advice(arguments: Mapping[str, str]) -> str:
+    if "CONSUL_VERSION" in arguments:
+        return _CONSUL_ADVICE
+    if arguments.get("CORRECTIONS") == "yes":
+        return _CORRECTIONS_ADVICE
+    return ""
 
 
 def _with_trusted_cas(engine: Engine, base: str, architecture: str, report: Callable[[str], None]) -> str:

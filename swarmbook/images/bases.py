@@ -28,8 +28,10 @@ _DEBIAN_IMAGE = re.compile(r"(?:library/)?debian:(\w+)(?:-slim)?")
 _SLIM_OPTIONS = (
     '--aptopt=Acquire::Languages "none"',
     "--dpkgopt=force-unsafe-io",
-    '--extract-hook=cd "$1" && for name in doc man locale info; do rm -rf usr/share/$name/*; '
-    'echo "path-exclude=/usr/share/$name/*"; done > etc/dpkg/dpkg.cfg.d/slim',
+    '--extract-hook=cd "$1" && rm -rf usr/share/man/* usr/share/locale/* usr/share/info/* '
+    "&& find usr/share/doc -type f ! -name copyright -delete "
+    '&& { printf "path-exclude=/usr/share/%s/*\\n" doc man locale info; '
+    'echo "path-include=/usr/share/doc/*/copyright"; } > etc/dpkg/dpkg.cfg.d/slim',
 )
 _lock = threading.Lock()
 

@@ -13,7 +13,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.docker.api import Engine
 from swarmbook.images import Recipe, has_verified_image
 from swarmbook.images.labels import CONSUL_VERSION
-from swarmbook.images.releases import licence_notice
+from swarmbook.images.releases import STOCK_SERVER, licence_notice
 from swarmbook.params import Params
 
 REQUIRED_IMAGES = ("consul", "galera")
@@ -31,7 +31,8 @@ def recipe_of(params: Params, name: str) -> Recipe:
         if name in ("galera", "backup")
         else params.lab_base_image
     )
-    return Recipe(name, base)
+    is_stock = name == "galera" and not params.mariadb_corrections
+    return Recipe(name, base, STOCK_SERVER if is_stock else "")
 
 
 def _read_pins(folder: Path) -> dict[str, str]:

@@ -24,6 +24,8 @@ DEFAULT_VERSION = "2.1.0"
 DEBIAN_VERSION = "1.8.7"
 #: Pass this as `source` to build the lab's machine image as a simulated cloud guest.
 CLOUD_GUEST = "cloud"
+#: Pass this as `source` to build the members' image without the corrections.
+STOCK_SERVER = "stock"
 #: Whether each connection attempt is limited to IPv4. If IPv6 is broken, its addresses use up an attempt's whole time.
 _ATTEMPT_IS_IPV4_ONLY = (False, True, False)
 
@@ -59,6 +61,8 @@ def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str,
 
     ``source`` and ``version`` are as in :func:`consul_versions`.
     """
+    if name == "galera":
+        return "Dockerfile", {"CORRECTIONS": "no" if source == STOCK_SERVER else "yes"}
     if name != "consul":
         return "Dockerfile.cloud" if source == CLOUD_GUEST else "Dockerfile", {}
     chosen, *fallback = consul_versions(source, version)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal, cast
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import BaseModel, ConfigDict, Field, ValidationInfo, field_validator
 
 from swarmbook.model.registry import PHASES
 from swarmbook.params.kinds import (
@@ -312,6 +312,11 @@ class Params(BaseModel):
         "01 03 07 11 12 14 15 25 26 27 28",
         "MariaDB release series; raising it starts a rolling upgrade; downgrades are refused",
     )
+    mariadb_corrections: bool = _param(
+        True,
+        "01 03 07 11 12 14 15 24 25 26 27 28",
+        "load swarmbook's corrections into the servers; false: run the stock server and provider, with binary logs",
+    )
     mariadb_port: int = _param(
         0,
         "01 03 05 07 08 09 22 30",
@@ -364,9 +369,10 @@ class Params(BaseModel):
     mariadb_binlog_days: int = _param(
         0,
         "07 11 12 14 15 24",
-        "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off",
+        "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off, or 1 day with mariadb_corrections: false",
         ge=0,
         le=99,
+        validate_default=True,
     )
     mariadb_binlog_max_mb: int = _param(
         0, "11", "size limit for a member's binary logs; unarchived logs are kept regardless; 0: no limit", ge=0
@@ -657,6 +663,12 @@ class Params(BaseModel):
         "01 02 14 15 21 23 25 27 28 90 91",
         "word that confirms a costly or destructive step: ORDER (notebook 01), DESTROY (02, 14, 15, 90), CANCEL (21, 23, 91), LOSE followed by the number of lost transactions (25), RESTORE (27), PROMOTE (14, 28)",
     )
+
+    @field_validator("mariadb_binlog_days")
+    @classmethod
+    def _require_binlogs_on_stock_server(cls, days: int, info: ValidationInfo) -> int:
+        # Without binary logs, the stock server replicates the rows of a statement that fails inside a transaction.
+        return days if info.data.get("mariadb_corrections", True) else max(days, 1)
 
     def managers(self) -> list[str]:
         """Return the nodes that are swarm managers: the first ``swarm_managers`` of ``nodes``."""

@@ -12,7 +12,7 @@ import re
 import struct
 import zlib
 
-#: Must match ``replicated_settings`` in ``swarmbook/images/galera/ddl_settings.h``.
+#: Must match ``replicated_settings`` in ``swarmbook/images/galera/corrections/ddl_settings.h``.
 SETTINGS = (
     "alter_algorithm",
     "innodb_compression_default",

@@ -13,7 +13,7 @@ from swarmbook.agent.paths import ROOT
 from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.backup.scheduler import METRICS, STATUS, Schedule
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.option_files import custom_settings
+from swarmbook.components.galera.option_files import shared_settings
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.params import Params
@@ -23,7 +23,7 @@ from swarmbook.state.ca_files import read_ca_file
 _DATADIR_SETTINGS = re.compile(
     r"plugin_(load_add|maturity)|lower_case_table_names|aria_block_size|ft_.*_word_len"
     r"|innodb_(strict_mode|default_row_format)|default_time_zone|old_mode|character_set_.*|collation_server"
-    r"|div_precision_increment|default_week_format"
+    r"|div_precision_increment|default_week_format|automatic_sp_privileges"
 )
 
 
@@ -48,7 +48,7 @@ def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str
     services = {}
     # Applications tend to use the first members, so the last member is the first choice for backups.
     ranks = [f"{name}_{node}" for node in reversed(params.members())]
-    settings = [line for key, line in custom_settings(params).items() if _DATADIR_SETTINGS.fullmatch(key)]
+    settings = [line for key, line in shared_settings(params).items() if _DATADIR_SETTINGS.fullmatch(key)]
     for node in params.members():
         schedule = Schedule(
             cluster=params.cluster,

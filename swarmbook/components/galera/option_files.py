@@ -31,6 +31,18 @@ _EMPTY_STRING_OPTIONS = ("sql_mode", "old_mode", "init_connect", "ft_stopword_fi
 _MAX_LINE_BYTES = 4094
 #: All settings become one command-line argument, which Linux limits to 128 KiB.
 _MAX_TOTAL_BYTES = 64 << 10
+#: The settings can name prefer_innodb, which the image of the stock server lacks.
+_LOAD_PLUGINS = sh(
+    '--plugin-load-add=auth_ed25519 $([ "${GALERA_CORRECTIONS:-}" = no ] || echo --plugin-load-add=prefer_innodb)'
+)
+_PLUGIN_OPTIONS = ("prefer_innodb", "force_binlog")
+#: These settings keep the members of a stock server equal.
+_STOCK_SERVER_SETTINGS = {
+    # The other members would ignore this map in DDL, and choose other collations. MariaDB 10.11 lacks the variable.
+    "character_set_collations": "loose_character_set_collations=",
+    # Only the creator's member would grant privileges on a new routine.
+    "automatic_sp_privileges": "automatic_sp_privileges=OFF",
+}
 
 
 def custom_settings(params: Params) -> dict[str, str]:
@@ -63,6 +75,15 @@ def custom_settings(params: Params) -> dict[str, str]:
     return settings
 
 
+def shared_settings(params: Params) -> dict[str, str]:
+    """Return the settings that the members share with temporary servers, in the form of :func:`custom_settings`."""
+    custom = custom_settings(params)
+    if params.mariadb_corrections:
+        return custom
+    known = {key: lines for key, lines in custom.items() if key not in _PLUGIN_OPTIONS}
+    return _STOCK_SERVER_SETTINGS | known
+
+
 def temporary_server_script(params: Params, options: Sequence[str], include: str = "") -> Script:
     """Build the script that runs a temporary server with the operator's settings, in the members' image.
 
@@ -70,16 +91,17 @@ def temporary_server_script(params: Params, options: Sequence[str], include: str
         options: Command-line options, which override all settings.
         include: An option file that overrides the operator's settings.
     """
-    lines = ["[mariadbd]", *custom_settings(params).values(), *([f"!include {include}"] if include else [])]
+    lines = ["[mariadbd]", *shared_settings(params).values(), *([f"!include {include}"] if include else [])]
     return server_script(lines, options)
 
 
 def server_script(lines: Sequence[str], options: Sequence[str]) -> Script:
     """Build the script that runs a temporary server with these lines as its option file."""
     return sh(
-        "printf '%s\\n' @{lines} > /tmp/own.cnf; exec mariadbd --defaults-file=/tmp/own.cnf @{options}",
+        "printf '%s\\n' @{lines} > /tmp/own.cnf; exec mariadbd --defaults-file=/tmp/own.cnf @!{plugins} @{options}",
         lines=lines,
-        options=["--plugin-load-add=auth_ed25519;prefer_innodb", *options],
+        plugins=_LOAD_PLUGINS,
+        options=options,
     )
 
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.galera.exit_log import MAX_LOG_CHARS
-from swarmbook.components.galera.option_files import custom_settings, server_script
+from swarmbook.components.galera.option_files import custom_settings, server_script, shared_settings
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.components.galera.sizing import Sizes
 from swarmbook.components.galera.sql import VERIFY_SCHEMA
@@ -16,6 +18,7 @@ from swarmbook.ssh.hosts import Host
 #: The size at which a binary log is rotated.
 _MAX_BINLOG_SIZE = "64M"
 _SECONDS_PER_DAY = 86_400
+_TURNED_OFF = re.compile(r"""(loose[-_])?(skip|disable)[-_].*|.*=["']?(off|false|0)["']?""", re.IGNORECASE)
 #: Only the agent starts the replica. swarmbook's own schemas are not replicated from the source. Accounts are not
 #: filtered out, because in tests such a filter worked only on the member that runs the replica. Galera sends an account
 #: statement to the other members before the filter is evaluated.
@@ -59,15 +62,29 @@ def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = 
         UsageError: An option file cannot be read, or contains a setting that is not allowed.
     """
     lines = [f"innodb_buffer_pool_size={params.mariadb_buffer_pool}", *binlog_settings(params)]
-    custom = custom_settings(params)
+    custom = shared_settings(params)
     if sizes is not None:  # The operator's settings override the automatic sizes, because they come later in the file.
         if params.mariadb_buffer_pool == Params.model_fields["mariadb_buffer_pool"].default:
             lines[0] = f"innodb_buffer_pool_size={sizes.buffer_pool_mb}M"
         lines += [f"innodb_log_file_size={sizes.redo_log_mb}M", f"wsrep_slave_threads={sizes.applier_threads}"]
+    if not params.mariadb_corrections:
+        lines += _stock_member_settings(params)
     if utf8mb4 and not custom.keys() & {"character_set_server", "collation_server"}:
         lines.append("character_set_server=utf8mb4")
     lines += custom.values()
     return "[mariadbd]\n" + "".join(f"{line}\n" for line in lines)
+
+
+def _stock_member_settings(params: Params) -> list[str]:
+    # Two appliers can deadlock after a schema change.
+    lines = ["wsrep_slave_threads=1"]
+    allows_other_engines = params.mariadb_unreplicated or _TURNED_OFF.fullmatch(
+        custom_settings(params).get("prefer_innodb", "")
+    )
+    if not allows_other_engines:
+        # Galera replicates the rows of no other engine.
+        lines.append("enforce_storage_engine=InnoDB")
+    return lines
 
 
 def binlog_settings(params: Params) -> list[str]:

@@ -5,6 +5,7 @@ FROM ${BASE}
 RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
     printf 'path-exclude=/usr/share/%s/*\n' doc man info locale lintian bash-completion > /etc/dpkg/dpkg.cfg.d/swarmbook; \
+    echo 'path-include=/usr/share/doc/*/copyright' >> /etc/dpkg/dpkg.cfg.d/swarmbook; \
     groupadd --system --gid 999 mysql; \
     useradd --system --uid 999 --gid mysql --home-dir /var/cache/backup --no-create-home --shell /usr/sbin/nologin mysql; \
     apt-get update -q; \

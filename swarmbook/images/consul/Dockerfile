@@ -21,7 +21,7 @@ RUN set -eu; \
     useradd --system --home-dir /consul --shell /usr/sbin/nologin consul; \
     consul version; \
     mkdir -p /usr/share/swarmbook; echo "pkg:generic/hashicorp/consul@$CONSUL_VERSION" > /usr/share/swarmbook/also; \
-    rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/*-old /usr/share/doc/* /usr/share/man/* /usr/share/locale/*
+    rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/*-old /usr/share/man/* /usr/share/locale/*
 COPY consul-entrypoint consul-health /usr/local/bin/
 RUN chmod 755 /usr/local/bin/consul-entrypoint /usr/local/bin/consul-health
 ENTRYPOINT ["consul-entrypoint"]

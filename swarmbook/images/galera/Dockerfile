@@ -3,7 +3,10 @@
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
-COPY *.c *.h /usr/share/swarmbook/
+# With "no", nothing is compiled against the server, and the image runs the stock server and provider.
+ARG CORRECTIONS=yes
+
+COPY safe_tls_shutdown.c corrections/*.c corrections/*.h /usr/share/swarmbook/
 
 # Do all downloads in one step. After a cached step, a later one could ask for a version that the mirror has dropped.
 #
@@ -16,6 +19,7 @@ COPY *.c *.h /usr/share/swarmbook/
 RUN set -eu; \
     export DEBIAN_FRONTEND=noninteractive; \
     printf 'path-exclude=/usr/share/%s/*\n' doc man info locale lintian bash-completion > /etc/dpkg/dpkg.cfg.d/swarmbook; \
+    echo 'path-include=/usr/share/doc/*/copyright' >> /etc/dpkg/dpkg.cfg.d/swarmbook; \
     groupadd --system --gid 999 mysql; \
     useradd --system --uid 999 --gid mysql --home-dir /var/lib/galera --no-create-home --shell /usr/sbin/nologin mysql; \
     apt-get update -q; \
@@ -26,27 +30,29 @@ RUN set -eu; \
     version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
     mkdir /tmp/build; \
     cd /tmp/build; \
-    apt-get download -q "mariadb-server=$version" "mariadb-client=$version" "libmariadbd-dev=$version"; \
+    apt-get download -q "mariadb-server=$version" "mariadb-client=$version"; \
+    [ "$CORRECTIONS" = no ] || apt-get download -q "libmariadbd-dev=$version"; \
     for package in *.deb; do dpkg-deb -x "$package" .; done; \
-    cp -a --parents usr/bin/wsrep_sst_common usr/bin/wsrep_sst_mariabackup usr/lib/mysql/plugin/*.so /; \
+    cp -a --parents usr/bin/wsrep_sst_common usr/bin/wsrep_sst_mariabackup usr/lib/mysql/plugin/*.so usr/share/doc/*/copyright /; \
     # Which of these tools the core packages contain depends on the Debian release.
     for name in admin dump check binlog; do [ -e "/usr/bin/mariadb-$name" ] || cp -a "usr/bin/mariadb-$name" /usr/bin/; done; \
     for name in mariadb-server mariadb-client; do echo "pkg:deb/debian/$name@$version"; done > /usr/share/swarmbook/also; \
-    # Build the plugins and the time zone script, and remove the tools that they need. See docs/decisions/applications.md.
+    # Build the libraries and the time zone script, and remove the tools that they need. See docs/internals/decisions/applications.md.
     dpkg-query -W -f '${Package}\n' | sort > before; \
     apt-get install -q -y --no-install-recommends gcc libc6-dev tzdata $(apt-cache pkgnames tzdata-legacy); \
-    for plugin in force_binlog prefer_innodb; do \
-        gcc -O2 -Wall -Werror -s -shared -fPIC -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server \
-            -o "/usr/lib/mysql/plugin/$plugin.so" "/usr/share/swarmbook/$plugin.c"; \
-    done; \
-    gcc -O2 -Wall -Werror -s -shared -fPIC -I usr/include/mariadb/server -o /usr/lib/galera/safe_ddl.so /usr/share/swarmbook/safe_ddl.c \
-        -Wl,--no-as-needed /usr/lib/galera/libgalera_smm.so -Wl,-rpath,/usr/lib/galera; \
-    gcc -O2 -Wall -Werror -s -shared -fPIC -o /usr/lib/galera/safe_tls_shutdown.so /usr/share/swarmbook/safe_tls_shutdown.c \
-        -l:libssl.so.3 -l:libcrypto.so.3; \
+    compile() { gcc -O2 -Wall -Werror -s -shared -fPIC "$@"; }; \
+    compile -o /usr/lib/galera/safe_tls_shutdown.so /usr/share/swarmbook/safe_tls_shutdown.c -l:libssl.so.3 -l:libcrypto.so.3; \
+    if [ "$CORRECTIONS" = yes ]; then \
+        for plugin in force_binlog prefer_innodb; do \
+            compile -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server -o "/usr/lib/mysql/plugin/$plugin.so" "/usr/share/swarmbook/$plugin.c"; \
+        done; \
+        compile -I usr/include/mariadb/server -o /usr/lib/galera/safe_ddl.so /usr/share/swarmbook/safe_ddl.c \
+            -Wl,--no-as-needed /usr/lib/galera/libgalera_smm.so -Wl,-rpath,/usr/lib/galera; \
+    fi; \
     cp -rL /usr/share/zoneinfo zoneinfo; \
     rm -rf zoneinfo/right zoneinfo/posix; \
     usr/bin/mariadb-tzinfo-to-sql --skip-write-binlog zoneinfo > zones.sql; \
-    { echo 'USE mysql;'; cat zones.sql; \
+    { echo 'USE mysql; SET SESSION enforce_storage_engine = NULL;'; cat zones.sql; \
       echo "SET SESSION wsrep_on = OFF, sql_log_bin = OFF;"; \
       echo "ALTER TABLE time_zone COMMENT 'tzdata $(dpkg-query -W -f '${Version}' tzdata)';"; } > /usr/share/swarmbook/time_zones.sql; \
     dpkg-query -W -f '${Package}\n' | sort | comm -13 before - | xargs apt-get purge -q -y; \
@@ -62,12 +68,11 @@ RUN set -eu; \
     dpkg-divert --local --rename --divert /usr/libexec/swarmbook/mariadbd /usr/sbin/mariadbd; \
     ln -s /usr/libexec/swarmbook/mariadbd /usr/sbin/mariadbd; \
     apt-get clean; \
-    rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/mysql \
-        /var/lib/dpkg/*-old /usr/share/doc/mariadb* /usr/share/doc/galera*; \
+    rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/mysql /var/lib/dpkg/*-old; \
     mariadbd --version | sed 's/.*Ver \([0-9]*\.[0-9]*\)\..*/\1/' > /usr/share/swarmbook/series; \
     mariadbd --version; mariadb-backup --version; mariadb-dump --version; mariadb-admin --version; mariadb-check --version; mariadb-binlog --version
 
-# Patch the SST script. The self-test below fails the build if one of the last two patches, which protect data, did not match.
+# Patch the SST script. The self-test below reports a patch that did not match.
 RUN sed -i /usr/bin/wsrep_sst_mariabackup \
     # The donor's SST script sleeps for ten seconds between its two connections to the joiner (the position, then the
     # backup), and no setting disables that. The sleep covers a race: the joiner's second socat listens only after the
@@ -95,7 +100,8 @@ RUN sed -i /usr/bin/wsrep_sst_mariabackup \
 # the server's certificate. An expired certificate would lock out root, the agent and the health check, and the swarm
 # would then kill the member.
 RUN printf '[client]\nloose_skip_ssl\n' > /etc/mysql/conf.d/swarmbook.cnf && mariadb --print-defaults | grep skip_ssl
-COPY self-test /usr/share/swarmbook/
+COPY self-test corrections/self-test-corrections /usr/share/swarmbook/
+ENV GALERA_CORRECTIONS=$CORRECTIONS
 RUN bash /usr/share/swarmbook/self-test
 
 COPY galera-command /usr/local/bin/

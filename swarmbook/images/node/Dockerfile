@@ -15,7 +15,7 @@ RUN apt-get update \
       systemd-sysctl.service systemd-binfmt.service proc-sys-fs-binfmt_misc.automount proc-sys-fs-binfmt_misc.mount \
       dev-hugepages.mount dev-mqueue.mount sys-fs-fuse-connections.mount sys-kernel-config.mount sys-kernel-debug.mount sys-kernel-tracing.mount \
  && rm -f /etc/ssh/ssh_host_* /etc/machine-id /var/lib/dbus/machine-id && touch /etc/machine-id \
- && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /usr/share/doc/* /usr/share/man/* /usr/share/locale/* /var/log/*.log
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /usr/share/man/* /usr/share/locale/* /var/log/*.log
 COPY sshd.conf /etc/ssh/sshd_config.d/10-lab.conf
 COPY lab-machine /usr/local/sbin/lab-machine
 COPY lab-machine.service /etc/systemd/system/lab-machine.service

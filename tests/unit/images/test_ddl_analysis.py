@@ -12,7 +12,7 @@ SAME, ROW_ORDER, UNKNOWN, DIFFERENT = range(4)
 
 
 def build(output, *options):
-    source = files("swarmbook.images") / "galera"
+    source = files("swarmbook.images") / "galera" / "corrections"
     subprocess.run(["cc", "-Wall", "-Werror", "-I", str(source), *options, "-o", output, DRIVER], check=True)
     return output
 

@@ -65,7 +65,7 @@ def test_file_modes_and_times_do_not_affect_the_tag(
 ) -> None:
     before = Recipe("galera", "a").tag
     shutil.copytree(root / "swarmbook" / "images", tmp_path / "images")
-    for file in (tmp_path / "images" / "galera").iterdir():
+    for file in filter(Path.is_file, (tmp_path / "images" / "galera").rglob("*")):
         file.chmod(0o600)
         file.touch()
     shutil.copytree(root / "swarmbook" / "agent", tmp_path / "agent")

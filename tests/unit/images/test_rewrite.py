@@ -13,7 +13,7 @@ DRIVER = Path(__file__).with_name("rewrite_driver.c")
 
 
 def build(output, *options):
-    source = files("swarmbook.images") / "galera"
+    source = files("swarmbook.images") / "galera" / "corrections"
     subprocess.run(["cc", "-Wall", "-Werror", "-I", str(source), *options, "-o", output, DRIVER], check=True)
     return output
 
