@@ -8,7 +8,8 @@ Builds a temporary lab, and measures it first without tables and then with the g
 - the same with one schema change every two seconds;
 - the time from a change on one member alone until its agent names the table.
 
-Then it deadlocks the appliers of both readers, and measures the time until the writer commits again.
+On a second lab, with the stock server, it then deadlocks the appliers of both readers, and measures the time until
+the writer commits again.
 """
 
 from __future__ import annotations
@@ -22,7 +23,6 @@ import statistics
 import time
 
 from benchmarks.outage import member_script, open_lab, wait_for_output, wait_until_serving
-from swarmbook.agent.paths import STOCK_DDL_MARKER
 from swarmbook.book.book import Book
 from swarmbook.providers.lab.machines import Machines
 from tools.lab import Failed, columns, interrupt, new_lab
@@ -115,7 +115,7 @@ def seconds_of_deadlock(members: Members) -> float:
     """Deadlock both readers, and return the time until the writer has made commits that flow control would stop."""
     writer, *readers = members.nodes
     for node in members.nodes:
-        members.shell(node, f"touch {STOCK_DDL_MARKER}")
+        members.sql(node, "SET GLOBAL wsrep_slave_threads = 2")
     members.sql(writer, _DEADLOCK)
     began = time.monotonic()
     members.sql(writer, "INSERT INTO probe SELECT COUNT(*) FROM probe;" * 300)
@@ -141,9 +141,14 @@ def main() -> None:
             members = Members(book, machines)
             members.sql(members.nodes[0], "CREATE TABLE probe (id INT PRIMARY KEY)")
             few = measure(members, options.repeat)
-            print(f"Both readers deadlocked: commits stopped for {seconds_of_deadlock(members):.0f} s", flush=True)
             create_tables(members, options.tables)
             many = measure(members, options.repeat)
+    with new_lab(3) as lab:
+        lab.command("run", "-p", "mariadb_corrections=false")
+        with open_lab(lab) as (book, machines):
+            members = Members(book, machines)
+            members.sql(members.nodes[0], "CREATE TABLE probe (id INT PRIMARY KEY)")
+            print(f"Both readers deadlocked: commits stopped for {seconds_of_deadlock(members):.0f} s", flush=True)
     titles = [
         "CPU without schema changes (% of a core)",
         "CPU with schema changes (%)",

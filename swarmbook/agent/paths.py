@@ -13,7 +13,7 @@ SAVED_VIEW = DATA / "gvwstate.dat"
 SERVER_STATUS = DATA / "wsrep_status.json"
 #: Holds the time at which the member was last evicted because of a schema change. Only an operator deletes this file.
 EVICTED_MARKER = ROOT / "evicted"
-#: ``safe_ddl.c`` adds a file with the name of each table whose rows may differ between the members.
+#: ``safe_ddl.so`` adds a file with the name of each table whose rows may differ between the members.
 UNCOMPARED = ROOT / "uncompared"
 #: The folder for runtime files. Only root may write to it, because root would follow a symlink that the server placed
 #: there.
@@ -37,8 +37,6 @@ SAFE_TLS_SHUTDOWN = Path("/usr/lib/galera/safe_tls_shutdown.so")
 SETTINGS = Path("/etc/swarmbook/galera.cnf")
 #: Tests create this file to compare the remedies with doing nothing.
 NO_REMEDIES_MARKER = ROOT / "test-without-remedies"
-#: Tests create this file to make ``safe_ddl.c`` replicate schema changes as stock MariaDB does.
-STOCK_DDL_MARKER = ROOT / "test-with-stock-ddl"
 
 
 def file_version(file: Path) -> tuple[int, int] | None:

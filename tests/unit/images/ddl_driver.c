@@ -15,7 +15,7 @@ static int has_counter(void *table, token except)
 
 static query query_of(char *text, long length)
 {
-  return (query) {text + length, 101119, 1, 0, 1, 0};
+  return (query) {text + length, 101119, 1, 0, 0};
 }
 
 int effect(char *text, long length)
@@ -35,13 +35,20 @@ int schedule_differs(char *text, long length)
 int is_unreplicated(char *text, long length)
 {
   query q = query_of(text, length);
-  return find_unreplicated(&q, text, 0) != NULL;
+  statement s = read_statement(&q, text);
+  return find_unreplicated(&q, &s, 0) != NULL;
+}
+
+int remove_waits(char *text, long length)
+{
+  query q = query_of(text, length);
+  return erase_wait_clauses(&q, text);
 }
 
 static const char *fragments[] = {
   "ALTER TABLE t ", "CREATE ", "EVENT ", "SET STATEMENT ", "FOR ", "ADD ", "ADD c INT DEFAULT ", "MODIFY ", "CHANGE ", "DROP ", "SERIAL ", "COLUMN ", "IF ", "DEFAULT ",
   "UUID", "RAND", "SCHEDULE ", "EVERY ", "PARTITION BY ", "SELECT ", "DISCARD ", "(", ")", ",", ".", "@", ";", "'", "\"", "`", "\\", "/*!",
-  "/*", "*/", "#", "\n", "\xe9",
+  "/*", "*/", "#", "\n", "\xe9", "WAIT ", "1", "e", "+", "0x",
 };
 
 /* Prints the number of findings. Each statement has its own allocation, so that the sanitizer sees any overrun. */
@@ -57,7 +64,7 @@ int main(int argc, char **argv)
     length = strlen(original);
     if (length && rand() % 4 == 0) length = rand() % length;
     text = memcpy(malloc(length), original, length);
-    findings += !!effect(text, length) + schedule_differs(text, length) + is_unreplicated(text, length);
+    findings += !!effect(text, length) + schedule_differs(text, length) + is_unreplicated(text, length) + remove_waits(text, length);
     free(text);
   }
   printf("%ld\n", findings);

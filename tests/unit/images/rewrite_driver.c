@@ -1,18 +1,19 @@
 /* Exposes the plugin's rewrite() to Python, and fuzzes it if compiled as a program: rewrite_driver SEED ROUNDS */
 #include <stdlib.h>
-#include "rewrite.h"
+#include "query_rewrite.h"
 
-static int may_set_definer(void *privileged)
+static int is_temporary(void *thd, const table_name *table)
 {
-  return *(int *) privileged;
+  return !strcmp(table->name, "scratch");
 }
 
 void rewrite_query(char *text, long length, int privileged, int backslash_escapes, int ascii_trail_bytes)
 {
   char database[] = "app";
   query q = {text + length, 110809, backslash_escapes, ascii_trail_bytes};
-  context session = {{database, database + 3}, ",app.kept,", may_set_definer, &privileged};
-  rewrite(&q, &session, text);
+  context session = {{database, database + 3}, ",app.kept,", privileged, is_temporary};
+  statement s = read_statement(&q, text);
+  rewrite(&q, &session, &s);
 }
 
 static const char *fragments[] = {

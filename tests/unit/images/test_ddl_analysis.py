@@ -18,8 +18,12 @@ def build(output, *options):
 
 
 @pytest.fixture(scope="module")
-def analyse(tmp_path_factory):
-    library = ctypes.CDLL(str(build(tmp_path_factory.mktemp("ddl") / "ddl.so", "-shared", "-fPIC")))
+def library(tmp_path_factory):
+    return ctypes.CDLL(str(build(tmp_path_factory.mktemp("ddl") / "ddl.so", "-shared", "-fPIC")))
+
+
+@pytest.fixture
+def analyse(library):
     return lambda function, text: getattr(library, function)(text.encode(), ctypes.c_long(len(text.encode())))
 
 
@@ -72,6 +76,9 @@ def test_only_a_new_columns_default_can_give_different_rows(analyse, clauses, ef
         ("EVERY 1 DAY STARTS CURRENT_TIMESTAMP + INTERVAL '1:2' HOUR_MINUTE", False),
         ("AT TIMESTAMP '2030-01-01 00:00:00'", False),
         ("AT NOW() + INTERVAL 1 DAY COMMENT 'RAND()'", False),
+        ("AT TIMESTAMPADD(SQL_TSI_DAY, 1, NOW())", False),
+        ("EVERY 1 DAY STARTS '2036-01-01' COLLATE utf8mb4_bin", False),
+        ("AT CONVERT('2036-01-01' USING latin1)", False),
         ("EVERY @days DAY", True),
         ("EVERY days DAY", True),
         ("AT DATE_ADD(start, INTERVAL 1 DAY)", True),
@@ -80,8 +87,33 @@ def test_only_a_new_columns_default_can_give_different_rows(analyse, clauses, ef
     ],
 )
 def test_only_an_events_schedule_must_be_the_same_on_all_members(analyse, schedule, differs):
-    statement = f"CREATE DEFINER=user@host EVENT e ON SCHEDULE {schedule} DO SET @x = UUID()"
+    statement = f"ALTER DEFINER=user@host EVENT e ON SCHEDULE {schedule} DO SET @x = UUID()"
     assert analyse("schedule_differs", statement) == differs
+
+
+def test_a_word_in_a_new_events_schedule_is_not_taken_for_a_variable(analyse):
+    assert not analyse("schedule_differs", "CREATE EVENT e ON SCHEDULE AT GET_FORMAT(TIMESTAMP, 'ISO') DO DO 1")
+
+
+@pytest.mark.parametrize(
+    ("statement", "expected"),
+    [
+        *(
+            (f"ALTER TABLE t {clause} ADD b INT", "ALTER TABLE t ADD b INT")
+            for clause in ("NOWAIT", "WAIT 2", "WAIT 0.5", "WAIT .5", "WAIT 1.", "WAIT + 1.5E+1", "WAIT 1e-1", "WAIT 0x1f")
+        ),
+        ("ALTER TABLE t WAIT 1.5ADD b INT", "ALTER TABLE t ADD b INT"),
+        ("ALTER TABLE t WAIT /*! 2 */ FORCE", "ALTER TABLE t /*! */ FORCE"),
+        ("TRUNCATE t WAIT 0.5", "TRUNCATE t"),
+        ("RENAME TABLE a WAIT 1.1 TO b, wait NOWAIT TO nowait", "RENAME TABLE a TO b, wait TO nowait"),
+        ("CREATE INDEX nowait ON t (wait, nowait) WAIT 3", "CREATE INDEX nowait ON t (wait, nowait)"),
+        ("ALTER TABLE wait ADD nowait INT", "ALTER TABLE wait ADD nowait INT"),
+    ],
+)  # fmt: skip
+def test_a_wait_clause_is_removed_whole(library, statement, expected):
+    text = ctypes.create_string_buffer(statement.encode())
+    library.remove_waits(text, ctypes.c_long(len(statement)))
+    assert text.value.decode().split() == expected.split()
 
 
 @pytest.mark.parametrize(

@@ -214,7 +214,7 @@ def test_the_consul_build_depends_on_source_version_and_connectivity(
     dockerfile, arguments = dockerfile_and_arguments("consul", source, version)
     assert ("403" in arguments.pop("FALLBACK_REASON", "")) is (online is False)
     assert (dockerfile, arguments) == expected
-    assert dockerfile_and_arguments("galera", "", "") == ("Dockerfile", {})
+    assert dockerfile_and_arguments("haproxy", "", "") == ("Dockerfile", {})
 
 
 def test_the_licence_notice_is_shown_until_the_cluster_has_a_consul_image(tmp_path):

@@ -17,10 +17,11 @@ typedef enum
 
 typedef struct
 {
-  token settings_end; /* the FOR of SET STATEMENT, or an empty token */
-  token verb;         /* such as CREATE */
-  token object;       /* such as TABLE; empty for an object without rules, such as a user */
-  int ignore;         /* ALTER IGNORE */
+  token first_setting; /* the first variable of SET STATEMENT, or an empty token */
+  token settings_end;  /* the FOR of SET STATEMENT, or an empty token */
+  token verb;          /* such as CREATE */
+  token object;        /* such as TABLE; empty for an object without rules, such as a user */
+  int ignore;          /* ALTER IGNORE */
 } statement;
 
 /* The functions whose value depends on the member or on the client's login. The time is replicated with the statement. */
@@ -47,9 +48,10 @@ static inline token find_outer(const query *q, token t, const char *word)
 static inline statement read_statement(const query *q, char *start)
 {
   token none = {q->end, q->end}, last = none, t;
-  statement s = {none, next(q, start), none, 0};
+  statement s = {none, none, next(q, start), none, 0};
   while (is(s.verb, "SET") && is(after(q, s.verb), "STATEMENT"))
   {
+    s.first_setting = after(q, after(q, s.verb));
     s.settings_end = find_outer(q, s.verb, "FOR");
     s.verb = after(q, s.settings_end);
   }
@@ -80,22 +82,49 @@ static inline int has_existence_clause(const query *q, const statement *s)
   return is(after(q, s->object), "IF");
 }
 
+/* Returns the end of the number that begins with the token `t`, or NULL. A number such as +1.5e-3 consists of several tokens. */
+static inline char *end_of_number(const query *q, token t)
+{
+  char *p;
+  if (is(t, "+")) t = after(q, t);
+  p = t.start + is(t, ".");
+  if (p == q->end || !is_digit(*p)) return NULL;
+  if (starts(t.start, t.end, "0x")) return t.end;
+  while (p < q->end && (is_digit(*p) || *p == '.')) p++;
+  if (starts(p, q->end, "e"))
+  {
+    char *exponent = p + 1 + (starts(p, q->end, "e+") || starts(p, q->end, "e-"));
+    while (exponent < q->end && is_digit(*exponent)) p = ++exponent;
+  }
+  return p;
+}
+
 /* Returns the first clause NOWAIT or WAIT n after the token `t`, or an empty token. */
 static inline token find_wait_clause(const query *q, const statement *s, token t)
 {
   /* After these, a word is a name. */
   static const char *const before_name[] = {"TABLE", "TABLES", "INDEX", "EXISTS", "ON", "TO", "TRUNCATE", ",", ".", "(", NULL};
   token none = {q->end, q->end};
-  if (!IS_ANY(s->object, "TABLE", "TABLES", "INDEX") || is_statement(s, "CREATE", "TABLE")) return none;
+  char *end;
+  if (!(IS_ANY(s->object, "TABLE", "TABLES", "INDEX") || is(s->verb, "TRUNCATE")) || is_statement(s, "CREATE", "TABLE")) return none;
   for (token last = t; !ends_statement(t = after(q, last)); last = t)
   {
     if (is_any(last, before_name) || is_any(t, before_name) || IS_ANY(t, "IF", "NOT")) continue;
     if (is(t, "NOWAIT")) return t;
-    if (is(t, "WAIT") && !is_empty(after(q, t)) && is_digit(*after(q, t).start)) return (token) {t.start, after(q, t).end};
+    if (is(t, "WAIT") && (end = end_of_number(q, after(q, t)))) return (token) {t.start, end};
     /* In ALTER TABLE, the clause can only follow the table's name. */
     if (is(s->verb, "ALTER")) break;
   }
   return none;
+}
+
+/* Returns the number of clauses. */
+static inline int erase_wait_clauses(const query *q, char *start)
+{
+  statement s = read_statement(q, start);
+  int count = 0;
+  for (token wait = is_empty(s.object) ? s.verb : s.object; !is_empty(wait = find_wait_clause(q, &s, wait)); count++) erase(q, wait);
+  return count;
 }
 
 static inline row_effect worse(row_effect a, row_effect b)
@@ -231,15 +260,17 @@ static const char *const schedule_keywords[] = {
   "AT", "EVERY", "STARTS", "ENDS", "INTERVAL", "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME", "LOCALTIME", "LOCALTIMESTAMP",
   "UTC_TIMESTAMP", "UTC_DATE", "UTC_TIME", "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE", "SECOND", "MICROSECOND", "CASE", "WHEN",
   "THEN", "ELSE", "END", "AND", "OR", "XOR", "NOT", "IS", "NULL", "TRUE", "FALSE", "BETWEEN", "LIKE", "DIV", "MOD", "AS", "FROM", "DATE", "TIME",
-  "DATETIME", "SIGNED", "UNSIGNED", "INTEGER", "INT", "CHAR", NULL};
+  "DATETIME", "SIGNED", "UNSIGNED", "INTEGER", "INT", "CHAR", "DECIMAL", "DOUBLE", "FLOAT", "BINARY", "COLLATE", "USING", "CHARSET", "CHARACTER",
+  "SET", "IN", "REGEXP", "RLIKE", "ESCAPE", "FOR", "BOTH", "LEADING", "TRAILING", NULL};
 
 /* Tells whether a token of a schedule is a name. It can then only be a variable of a stored program. */
-static inline int is_program_variable(const query *q, token t)
+static inline int is_program_variable(const query *q, token last, token t)
 {
   token following = after(q, t);
   char *underscore = memchr(t.start, '_', t.end - t.start);
   if (*t.start != '`' && (!in_word(*t.start) || is_digit(*t.start))) return 0;
   if (is(following, "(") || (!is_empty(following) && is_quote(*following.start))) return 0;
+  if (IS_ANY(last, "COLLATE", "USING", "AS", "CHARSET", "SET") || starts(t.start, t.end, "SQL_TSI_")) return 0;
   /* A unit such as DAY_HOUR */
   if (underscore && is_any((token) {t.start, underscore}, schedule_keywords) && is_any((token) {underscore + 1, t.end}, schedule_keywords)) return 0;
   return !is_any(t, schedule_keywords);
@@ -254,7 +285,9 @@ static inline int has_member_schedule(const query *q, const statement *s)
   for (last = t, t = after(q, t); !ends_statement(t); last = t, t = after(q, t))
   {
     if (IS_ANY(t, "DO", "ON", "RENAME", "ENABLE", "DISABLE", "COMMENT")) break;
-    if (effect_of_token(q, last, t) == DIFFERENT_ROWS || is_program_variable(q, t)) return 1;
+    if (effect_of_token(q, last, t) == DIFFERENT_ROWS) return 1;
+    /* A stored program cannot contain CREATE EVENT. */
+    if (is(s->verb, "ALTER") && is_program_variable(q, last, t)) return 1;
   }
   return 0;
 }
@@ -280,17 +313,16 @@ static inline int has_token(const query *q, token t, const char *word)
 }
 
 /* Returns the safe form of a statement that the server would run on this member alone, or NULL. It has not been parsed yet. */
-static inline const char *find_unreplicated(const query *q, char *start, int is_administrator)
+static inline const char *find_unreplicated(const query *q, const statement *s, int is_administrator)
 {
-  statement s = read_statement(q, start);
   token partition;
-  if (is(s.verb, "ALTER") && IS_ANY(s.object, "FUNCTION", "PROCEDURE"))
+  if (is(s->verb, "ALTER") && IS_ANY(s->object, "FUNCTION", "PROCEDURE"))
     return "ALTER is not replicated for a routine. Use CREATE OR REPLACE";
-  if (!is(s.object, "TABLE")) return NULL;
-  if (is(s.verb, "ALTER") && !is_administrator && is(after(q, find_outer(q, s.object, "DISCARD")), "TABLESPACE"))
+  if (!is(s->object, "TABLE")) return NULL;
+  if (is(s->verb, "ALTER") && !is_administrator && is(after(q, find_outer(q, s->object, "DISCARD")), "TABLESPACE"))
     return "DISCARD TABLESPACE is not replicated. Use TRUNCATE, and import the rows";
-  if (!is(s.verb, "CREATE") || q->version >= 110000) return NULL;
-  partition = find_outer(q, s.object, "PARTITION");
+  if (!is(s->verb, "CREATE") || q->version >= 110000) return NULL;
+  partition = find_outer(q, s->object, "PARTITION");
   if (is(after(q, partition), "BY") && has_token(q, partition, "SELECT"))
     return "this version does not replicate CREATE ... SELECT for a partitioned table. Use CREATE TABLE, and then INSERT ... SELECT";
   return NULL;

@@ -1,8 +1,8 @@
-/* What safe_ddl.c knows about a schema change before it is replicated. */
+/* What provider.c knows about a schema change before it is replicated. */
 #pragma once
 #include "ddl_analysis.h"
 #include "ddl_settings.h"
-#include "ddl_tables.h"
+#include "table_queries.h"
 #include "query_event.h"
 #include "wsrep_api.h"
 
@@ -29,9 +29,4 @@ static table_name table_of_key(const change *c, size_t index)
     snprintf(table.name, sizeof table.name, "%.*s", (int) parts[1].size, parts[1].data);
   }
   return table;
-}
-
-static int sends_utf8(MYSQL_THD thd)
-{
-  return !strncmp(value_of(thd, "character_set_client", KEYWORDS, SHOW_OPT_SESSION).text, "utf8", 4);
 }

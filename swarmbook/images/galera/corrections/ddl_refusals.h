@@ -1,7 +1,7 @@
 /* The schema changes that would leave the members different. A reason continues the message in REFUSAL. */
 #pragma once
 #include "ddl_change.h"
-#include "foreign_keys.h"
+#include "invalid_foreign_keys.h"
 
 unsigned int build_table_filename(char *path, size_t size, const char *database, const char *name, const char *suffix, unsigned int flags)
   __asm__("_Z20build_table_filenamePcmPKcS1_S1_j");
@@ -44,7 +44,7 @@ static int uses_another_engine(const change *c)
   const statement *s = &c->replicated;
   token engine = find_outer(&c->q, s->object, "ENGINE");
   token name = column_name(&c->q, s->object);
-  if (!is_empty(engine) || !differs_from_global(c->thd, "default_storage_engine", KEYWORDS)) return 0;
+  if (!is_empty(engine) || !differs_from_global(c->thd, VARIABLE("default_storage_engine"), KEYWORDS)) return 0;
   /* LIKE copies the engine. It can follow the name, or open the parentheses. */
   for (token t = next(&c->q, s->object.end), last = t; !is_empty(t); last = t, t = after(&c->q, t))
     if (t.start > name.start && (is(t, "LIKE") || is(last, "("))) return !is(t, "LIKE");
@@ -53,8 +53,8 @@ static int uses_another_engine(const change *c)
 
 static int reads_utf8_differently(MYSQL_THD thd)
 {
-  return !strstr(value_of(thd, "old_mode", KEYWORDS, SHOW_OPT_SESSION).text, "UTF8_IS_UTF8MB3") !=
-         !strstr(value_of(thd, "old_mode", KEYWORDS, SHOW_OPT_GLOBAL).text, "UTF8_IS_UTF8MB3");
+  return !strstr(value_of(thd, VARIABLE("old_mode"), KEYWORDS, SHOW_OPT_SESSION).text, "UTF8_IS_UTF8MB3") !=
+         !strstr(value_of(thd, VARIABLE("old_mode"), KEYWORDS, SHOW_OPT_GLOBAL).text, "UTF8_IS_UTF8MB3");
 }
 
 /* Returns the reason for refusing a statement whatever the rows of its table, with the safe form, or NULL. */
@@ -90,7 +90,7 @@ static const char *find_refusal(const change *c)
 static const char *check_rows(change *c)
 {
   table_name table = table_of_key(c, 1);
-  int has_insert_id = strcmp(value_of(c->thd, "insert_id", INTEGER, SHOW_OPT_SESSION).text, "0");
+  int has_insert_id = strcmp(value_of(c->thd, VARIABLE("insert_id"), INTEGER, SHOW_OPT_SESSION).text, "0");
   long rows;
   c->effect = effect_on_rows(&c->q, &c->replicated, &(altered_table) {has_column, has_counter, &table, has_insert_id});
   if (c->effect == DEPENDS_ON_ROW_ORDER && has_primary_key(&table)) c->effect = SAME_ROWS;

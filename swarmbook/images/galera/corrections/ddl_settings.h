@@ -1,9 +1,8 @@
 /* Writes the settings of a session that can change the result of a schema change, and that Galera does not replicate. */
 #pragma once
 #include <pthread.h>
-#include <mysql.h>
 #include "query_event.h"
-#include "session.h"
+#include "server_queries.h"
 
 /* The structure of this lock begins with a POSIX mutex. */
 extern pthread_mutex_t LOCK_global_system_variables;
@@ -11,7 +10,6 @@ const void *value_address(void *variable, MYSQL_THD thd, enum enum_var_type scop
   __asm__("_ZNK7sys_var9value_ptrEP3THD13enum_var_typePK25st_mysql_const_lex_string");
 long long integer_value(void *variable, bool *is_null, MYSQL_THD thd, enum enum_var_type scope, const MYSQL_CONST_LEX_STRING *base)
   __asm__("_ZN7sys_var7val_intEPbP3THD13enum_var_typePK25st_mysql_const_lex_string");
-const char *thd_priv_user(MYSQL_THD thd, size_t *length), *thd_priv_host(MYSQL_THD thd, size_t *length);
 MYSQL_TIME statement_time(MYSQL_THD thd) __asm__("_ZN3THD16query_start_TIMEEv");
 
 /* The value of character_set_collations. A character set and a collation both begin with their ID. */
@@ -25,7 +23,7 @@ typedef struct
 typedef enum { INTEGER, KEYWORDS, TEXT } value_kind;
 
 /* A server that lacks one of these variables skips it. The names are also in swarmbook/components/backup/replay_settings.py. */
-static const struct { const char *name; value_kind kind; const char *stock_value; } replicated_settings[] = {
+static struct { const char *name; value_kind kind; const char *stock_value; void *variable; } replicated_settings[] = {
   /* These change the definition, or decide whether the statement fails. */
   {"alter_algorithm", KEYWORDS, "DEFAULT"},
   {"innodb_compression_default", INTEGER, "0"},
@@ -45,45 +43,47 @@ static const struct { const char *name; value_kind kind; const char *stock_value
   {"old_mode", KEYWORDS, "UTF8_IS_UTF8MB3"},
 };
 
+#define SETTING_COUNT (sizeof replicated_settings / sizeof *replicated_settings)
+
 typedef struct { char text[512]; } value;
 
+static inline int is_replicated_setting(token name)
+{
+  for (size_t i = 0; i < SETTING_COUNT; i++)
+    if (is(name, replicated_settings[i].name)) return 1;
+  return 0;
+}
+
 /* Returns a variable's value as text. It is empty for NULL, and for a variable that this server lacks. */
-static inline value value_of(MYSQL_THD thd, const char *name, value_kind kind, enum enum_var_type scope)
+static inline value value_of(MYSQL_THD thd, void *variable, value_kind kind, enum enum_var_type scope)
 {
   static const MYSQL_CONST_LEX_STRING base;
-  void *found = variable(name);
   value result = {""};
   const char *text;
   bool is_null;
-  if (!found) return result;
+  if (!variable) return result;
   if (kind == INTEGER)
   {
-    snprintf(result.text, sizeof result.text, "%lld", integer_value(found, &is_null, thd, scope, &base));
+    snprintf(result.text, sizeof result.text, "%lld", integer_value(variable, &is_null, thd, scope, &base));
     return result;
   }
   pthread_mutex_lock(&LOCK_global_system_variables);
-  text = value_address(found, thd, scope, &base);
+  text = value_address(variable, thd, scope, &base);
   if (kind == TEXT) text = *(const char *const *) text;
   snprintf(result.text, sizeof result.text, "%s", text ? text : "");
   pthread_mutex_unlock(&LOCK_global_system_variables);
   return result;
 }
 
-static inline int differs_from_global(MYSQL_THD thd, const char *name, value_kind kind)
+static inline int differs_from_global(MYSQL_THD thd, void *variable, value_kind kind)
 {
-  return strcmp(value_of(thd, name, kind, SHOW_OPT_SESSION).text, value_of(thd, name, kind, SHOW_OPT_GLOBAL).text);
+  return strcmp(value_of(thd, variable, kind, SHOW_OPT_SESSION).text, value_of(thd, variable, kind, SHOW_OPT_GLOBAL).text);
 }
 
 /*
-  The server adds the next three status variables only if a statement has used them. Galera replicates a statement before it runs,
-  so they would usually be missing. An applier would then use its last time zone, whole seconds, and no collations.
+  The server adds the next status variables only if a statement has used them. Galera replicates a statement before it runs, so they
+  would usually be missing. An applier would then use whole seconds, and no collations.
 */
-static inline void write_time_zone(FILE *stream, MYSQL_THD thd)
-{
-  value zone = value_of(thd, "time_zone", KEYWORDS, SHOW_OPT_SESSION);
-  fprintf(stream, "%c%c%s", Q_TIME_ZONE, (int) strlen(zone.text), zone.text);
-}
-
 static inline void write_microseconds(FILE *stream, MYSQL_THD thd)
 {
   fputc(Q_MICROSECONDS, stream);
@@ -101,7 +101,7 @@ static inline void write_account(FILE *stream, MYSQL_THD thd)
 /* This variable must be the last, because MariaDB 10.11 does not know it, and stops reading there. */
 static inline void write_collations(FILE *stream, MYSQL_THD thd)
 {
-  void *collations = variable("character_set_collations");
+  void *collations = MYSQL_VERSION_ID < 110000 ? NULL : VARIABLE("character_set_collations");
   const collation_map *map;
   if (!collations) return;
   map = session_value(collations, thd, NULL);
@@ -123,20 +123,32 @@ static inline void write_literal(FILE *stream, const char *text, value_kind kind
     for (fputs("_utf8mb3 0x", stream); *text; text++) fprintf(stream, "%02x", (unsigned char) *text);
 }
 
+/* A session keeps the name of its stopword table after that table has been dropped, but no other session could assign the name. */
+static inline int can_be_assigned(const char *name, const char *text)
+{
+  question asked;
+  snprintf(asked.sql, sizeof asked.sql, "SET SESSION %s = %s", name, as_string(text, strlen(text)).text);
+  ask(&asked);
+  return asked.error != ER_WRONG_VALUE_FOR_VAR;
+}
+
 /*
   Writes an assignment for each setting that another member may not share: after SET GLOBAL, the members' own values differ too.
-  The first assignment follows `opening`. Returns their number.
+  The first assignment follows `opening`. Returns their number. The caller must have the turn (see ddl_turns.h).
 */
 static inline int write_assignments(FILE *stream, MYSQL_THD thd, const char *opening)
 {
   int count = 0;
-  for (size_t i = 0; i < sizeof replicated_settings / sizeof *replicated_settings; i++)
+  for (size_t i = 0; i < SETTING_COUNT; i++)
   {
     const char *name = replicated_settings[i].name;
     value_kind kind = replicated_settings[i].kind;
-    value own = value_of(thd, name, kind, SHOW_OPT_SESSION);
-    int is_stock = !variable(name) || !strcasecmp(own.text, replicated_settings[i].stock_value);
-    if (is_stock && !differs_from_global(thd, name, kind)) continue;
+    void **variable = &replicated_settings[i].variable;
+    value own;
+    if (!*variable && !(*variable = find_variable(name, strlen(name)))) continue;
+    own = value_of(thd, *variable, kind, SHOW_OPT_SESSION);
+    if (!strcasecmp(own.text, replicated_settings[i].stock_value) && !differs_from_global(thd, *variable, kind)) continue;
+    if (kind == TEXT && *own.text && !can_be_assigned(name, own.text)) continue;
     fprintf(stream, "%s%s=", count++ ? ", " : opening, name);
     write_literal(stream, own.text, kind);
   }

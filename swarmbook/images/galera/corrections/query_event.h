@@ -64,41 +64,49 @@ static inline int read_query_event(char *buffer, size_t size, query_event *event
   return 1;
 }
 
-static inline size_t length_of(token t)
+static inline char *append(char *p, token text)
 {
-  return t.end - t.start;
+  if (!is_empty(text)) memcpy(p, text.start, length_of(text));
+  return p + length_of(text);
 }
 
-static inline char *append(char *p, const char *start, const char *end)
+/* Fills in the type, the sizes and the checksum of a query event. */
+static inline void complete_event(token event, size_t status_size, int has_checksum)
 {
-  return (char *) memcpy(p, start, end - start) + (end - start);
+  event.start[TYPE_OFFSET] = QUERY_EVENT;
+  store_integer(event.start + SIZE_OFFSET, length_of(event), 4);
+  store_integer(event.start + STATUS_SIZE_OFFSET, status_size, 2);
+  if (has_checksum) store_integer(event.end - CHECKSUM_SIZE, my_checksum(0, event.start, length_of(event) - CHECKSUM_SIZE), CHECKSUM_SIZE);
 }
 
-/* Returns new events with another statement, and with status variables before and after the old ones. The caller must free them. */
-static inline token rebuild(const query_event *event, token first_status, token last_status, token text)
+typedef struct
 {
-  char *old_status = event->start + STATUS_OFFSET, *database = old_status + read_integer(event->start + STATUS_SIZE_OFFSET, 2);
-  size_t added = length_of(first_status) + length_of(last_status);
-  size_t size = event->text.start - event->buffer + added + length_of(text) + (event->has_checksum ? CHECKSUM_SIZE : 0);
+  token first_event;  /* follows the format description */
+  token first_status; /* precedes the statement's old status variables */
+  token last_status;  /* follows them */
+  token text;         /* replaces the statement */
+} event_edits;
+
+/* Returns new events, which the caller must free. Empty without memory. */
+static inline token rebuild(const query_event *event, const event_edits *edits)
+{
+  char *format_end = event->buffer + read_integer(event->buffer + SIZE_OFFSET, 4);
+  char *old_status = event->start + STATUS_OFFSET;
+  char *database = old_status + read_integer(event->start + STATUS_SIZE_OFFSET, 2);
+  size_t added_status = length_of(edits->first_status) + length_of(edits->last_status);
+  size_t added = length_of(edits->first_event) + added_status + length_of(edits->text);
+  size_t size = event->text.start - event->buffer + added + (event->has_checksum ? CHECKSUM_SIZE : 0);
   char *buffer = malloc(size), *start, *p;
   if (!buffer) return (token) {NULL, NULL};
-  start = buffer + (event->start - event->buffer);
-  p = append(buffer, event->buffer, old_status);
-  p = append(p, first_status.start, first_status.end);
-  p = append(p, old_status, database);
-  p = append(p, last_status.start, last_status.end);
-  p = append(p, database, event->text.start);
-  p = append(p, text.start, text.end);
-  store_integer(start + SIZE_OFFSET, buffer + size - start, 4);
-  store_integer(start + STATUS_SIZE_OFFSET, database - old_status + added, 2);
-  if (event->has_checksum) store_integer(p, my_checksum(0, start, p - start), CHECKSUM_SIZE);
+  p = append(buffer, (token) {event->buffer, format_end});
+  p = append(p, edits->first_event);
+  start = append(p, (token) {format_end, event->start});
+  p = append(start, (token) {event->start, old_status});
+  p = append(p, edits->first_status);
+  p = append(p, (token) {old_status, database});
+  p = append(p, edits->last_status);
+  p = append(p, (token) {database, event->text.start});
+  append(p, edits->text);
+  complete_event((token) {start, buffer + size}, database - old_status + added_status, event->has_checksum);
   return (token) {buffer, buffer + size};
-}
-
-/* Completes an event without a checksum. It consists of STATUS_OFFSET zeros, its status variables, a zero and its statement. */
-static inline void complete_header(char *event, size_t size, size_t status_size)
-{
-  event[TYPE_OFFSET] = QUERY_EVENT;
-  store_integer(event + SIZE_OFFSET, size, 4);
-  store_integer(event + STATUS_SIZE_OFFSET, status_size, 2);
 }

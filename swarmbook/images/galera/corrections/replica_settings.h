@@ -1,78 +1,70 @@
 /*
-  Makes a standby's replication thread apply a schema change's SET STATEMENT clause, which the server ignores in that thread.
-  The standby's other members do apply the clause, as the source did.
+  Makes a standby's replication thread use a schema change's SET STATEMENT clause, which the server ignores in that thread.
+  The standby's other members do apply the clause, as the source did. The event itself carries the other settings.
+
+  The thread runs SET SESSION before the change is replicated, when it has no tables open, and sets the variables to DEFAULT afterwards.
 */
 #pragma once
-#include <mysqld_error.h>
-#include "session.h"
+#include "ddl_change.h"
 
-bool thd_is_slave(const MYSQL_THD thd);
-int error_for_kill(MYSQL_THD thd) __asm__("_ZN3THD12killed_errnoEv");
-/* The replication thread restores the previous values after the statement. */
-bool apply_statement_settings(MYSQL_THD thd, void *parsed_statement) __asm__("_Z30run_set_statement_if_requestedP3THDP3LEX");
+static __thread question *pending_reset;
 
-/* More than the server's classes THD and LEX need. */
-#define MAX_OBJECT_BYTES (1 << 17)
-#define MAX_OBJECT_POINTERS (MAX_OBJECT_BYTES / sizeof(void *))
-#define KILLED_BY_TIMEOUT 8
-/* The reason for a kill is followed by a pointer, which must stay NULL. */
-#define KILL_BYTES 16
-
-/*
-  The server exports no way to reach the next two members of a session. Each function passes a dummy session to an accessor that
-  reads the member, and changes one place at a time until the result changes. It returns -1 if that never happens.
-*/
-static inline long find_replica_flag(void)
+static int is_replication_thread(MYSQL_THD thd)
 {
-  static _Alignas(void *) char dummy[MAX_OBJECT_BYTES];
-  long kill_reason = 0;
-  for (; kill_reason < MAX_OBJECT_BYTES; kill_reason += sizeof(int))
-  {
-    *(int *) (dummy + kill_reason) = KILLED_BY_TIMEOUT;
-    if (thd_kill_level((MYSQL_THD) dummy)) break;
-    *(int *) (dummy + kill_reason) = 0;
-  }
-  /* A timeout has another error number in a replication thread. */
-  for (long i = kill_reason + KILL_BYTES; i < MAX_OBJECT_BYTES; i++)
-  {
-    dummy[i] = 1;
-    if (error_for_kill((MYSQL_THD) dummy) == ER_SLAVE_STATEMENT_TIMEOUT) return i;
-    dummy[i] = 0;
-  }
-  return -1;
+  size_t length;
+  /* A client's BINLOG statement also counts as a replica, but has an account. */
+  return thd_is_slave(thd) && !*thd_priv_user(thd, &length);
 }
 
-static inline long find_parsed_statement(void)
+/* A statement that is cut off here fails, which stops the replication. */
+static void add_assignment(question *statement, token start, const char *end)
 {
-  static char zeros[MAX_OBJECT_BYTES], ones[MAX_OBJECT_BYTES];
-  static void *dummy[MAX_OBJECT_POINTERS];
-  memset(ones, 1, sizeof ones);
-  for (size_t i = 0; i < MAX_OBJECT_POINTERS; i++) dummy[i] = zeros;
-  for (size_t i = 0; i < MAX_OBJECT_POINTERS; i++)
-  {
-    dummy[i] = ones;
-    if (thd_sql_command((MYSQL_THD) dummy)) return i;
-  }
-  return -1;
+  size_t used = strlen(statement->sql);
+  snprintf(statement->sql + used, sizeof statement->sql - used, "%s %.*s%s", used ? "," : "SET SESSION", (int) length_of(start), start.start, end);
 }
 
-/* Returns 0 if the settings could not be applied. The caller must have the turn (see turns.h). */
-static inline int apply_settings_in_replica(MYSQL_THD thd)
+/* Without Galera, the statement begins no transaction, and the plugins ignore it. */
+static void run_without_galera(MYSQL_THD thd, question *statement)
 {
-  static long flag = -1, statement = -1;
-  static int has_searched;
-  int has_failed;
-  if (!thd_is_slave(thd)) return 1;
-  if (!has_searched)
+  char *uses_galera = session_value(VARIABLE("wsrep_on"), thd, NULL);
+  *uses_galera = 0;
+  run_in_this_thread(NULL, statement);
+  *uses_galera = 1;
+}
+
+/* logging_plugin.c calls this function when a replication thread has run a statement. Running SQL would clear its error. */
+void reset_replica_settings(MYSQL_THD thd)
+{
+  if (!pending_reset || thd_get_error_number(thd)) return;
+  run_without_galera(thd, pending_reset);
+  free(pending_reset);
+  pending_reset = NULL;
+}
+
+/* Returns 0 if the settings could not be applied. */
+static int apply_settings_in_replica(const change *c)
+{
+  const query *q = &c->q;
+  const statement *s = &c->replicated;
+  question set = {""}, reset = {""};
+  token end;
+  if (is_empty(s->settings_end) || !builds_table(s) || !is_replication_thread(c->thd)) return 1;
+  /* The session already holds the new table's partitions, which another statement would discard. */
+  if (is_statement(s, "CREATE", "TABLE") && has_token(q, s->object, "PARTITION")) return 1;
+  for (token name = s->first_setting; name.start < s->settings_end.start; name = after(q, end))
   {
-    flag = find_replica_flag();
-    statement = find_parsed_statement();
-    has_searched = 1;
+    token last = name;
+    end = find_outer(q, name, ",");
+    if (end.start > s->settings_end.start) end = s->settings_end;
+    if (!is_replicated_setting(unquoted(name))) continue;
+    while (after(q, last).start < end.start) last = after(q, last);
+    add_assignment(&set, (token) {name.start, last.end}, "");
+    add_assignment(&reset, name, " = DEFAULT");
   }
-  if (flag < 0 || statement < 0) return 0;
-  if (!((char *) thd)[flag]) return 1; /* a BINLOG statement of a client */
-  ((char *) thd)[flag] = 0;
-  has_failed = apply_statement_settings(thd, ((void **) thd)[statement]);
-  ((char *) thd)[flag] = 1;
-  return !has_failed;
+  if (!*set.sql) return 1;
+  reset_replica_settings(c->thd);
+  if (!(pending_reset = malloc(sizeof reset))) return 0;
+  *pending_reset = reset;
+  run_without_galera(c->thd, &set);
+  return !set.error;
 }

@@ -1,6 +1,8 @@
 /*
-  An applier computes a row's generated columns again, with its own time_zone, div_precision_increment and collations.
-  A transaction whose session has other values therefore begins with an event that sets them, and the applier resets them afterwards.
+  Gives the appliers a session's time_zone, div_precision_increment and collations, with which they compute generated columns again.
+
+  The write set of a session with other values than the server's begins with an event that sets them. So does every schema change
+  of such a session. The applier resets the values afterwards.
 */
 #pragma once
 #include "ddl_settings.h"
@@ -17,11 +19,11 @@ typedef struct
 
 static inline row_settings row_settings_of(MYSQL_THD thd, void *(*address_of)(void *variable, MYSQL_THD thd, void *base))
 {
-  static void *_Atomic time_zone, *_Atomic precision, *_Atomic collations;
-  if (!time_zone) time_zone = variable("time_zone");
-  if (!precision) precision = variable("div_precision_increment");
-  if (!collations && MYSQL_VERSION_ID >= 110000) collations = variable("character_set_collations");
-  return (row_settings) {address_of(time_zone, thd, NULL), address_of(precision, thd, NULL), collations ? address_of(collations, thd, NULL) : NULL};
+  return (row_settings) {
+    .time_zone = address_of(VARIABLE("time_zone"), thd, NULL),
+    .precision = address_of(VARIABLE("div_precision_increment"), thd, NULL),
+    .collations = MYSQL_VERSION_ID < 110000 ? NULL : address_of(VARIABLE("character_set_collations"), thd, NULL),
+  };
 }
 
 static inline int has_own_row_settings(MYSQL_THD thd)
@@ -40,19 +42,33 @@ static inline void reset_row_settings(MYSQL_THD thd)
   if (own.collations) *own.collations = *global.collations;
 }
 
-/* Returns the event, which the caller must free. Empty without memory. */
-static inline token row_settings_event(MYSQL_THD thd)
+/*
+  Returns the event, which the caller must free. Empty without memory.
+
+  The event must never fail. Each member has its own time zone tables, so an applier that lacks a named zone keeps its own zone.
+*/
+static inline token row_settings_event(MYSQL_THD thd, int has_checksum)
 {
+  static const MYSQL_CONST_LEX_STRING base;
+  /* A session's own zone can be read without a lock. */
+  const char *zone = value_address(VARIABLE("time_zone"), thd, SHOW_OPT_SESSION, &base);
+  int is_named = *zone != '+' && *zone != '-' && strcmp(zone, "SYSTEM");
   char *event = NULL;
   size_t size, status_size;
   FILE *stream = open_memstream(&event, &size);
   if (!stream) return (token) {NULL, NULL};
   write_integer(stream, 0, STATUS_OFFSET);
-  write_time_zone(stream, thd);
+  if (!is_named) fprintf(stream, "%c%c%s", Q_TIME_ZONE, (int) strlen(zone), zone);
   write_collations(stream, thd);
   status_size = ftell(stream) - STATUS_OFFSET;
   fprintf(stream, "%cSET div_precision_increment = %lu", 0, *row_settings_of(thd, session_value).precision);
+  if (is_named)
+  {
+    sql_name name = as_string(zone, strlen(zone));
+    fprintf(stream, ", time_zone = IF(CONVERT_TZ(20000101, %s, %s) IS NULL, @@time_zone, %s)", name.text, name.text, name.text);
+  }
+  if (has_checksum) write_integer(stream, 0, CHECKSUM_SIZE);
   if (fclose(stream)) return (token) {NULL, NULL};
-  complete_header(event, size, status_size);
+  complete_event((token) {event, event + size}, status_size, has_checksum);
   return (token) {event, event + size};
 }

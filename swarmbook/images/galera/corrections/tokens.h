@@ -9,7 +9,13 @@
 #include <string.h>
 #include <strings.h>
 
+#define MAX_NAME_BYTES 192
+/* A Galera member executes a comment with this version. */
+#define GALERA_COMMENT_VERSION 99997
+#define DELETE_CHARACTER 127
+
 typedef struct { char *start, *end; } token;
+typedef struct { char database[MAX_NAME_BYTES + 1], name[MAX_NAME_BYTES + 1]; } table_name;
 
 typedef struct
 {
@@ -17,7 +23,6 @@ typedef struct
   long version;          /* the server's version, such as 110809 */
   int backslash_escapes; /* a backslash in a string is known to be an escape character */
   int ascii_trail_bytes; /* the second byte of a character may look like punctuation, as in Shift JIS */
-  int is_one_statement;  /* no earlier statement of the query can have changed the character set */
   int quoted_strings;    /* double quotes are known to enclose a string, not a name */
 } query;
 
@@ -52,6 +57,7 @@ static inline char *executed_content(const query *q, char *comment)
   content = comment + 3 + mariadb_only;
   for (; digits < 6 && content + digits < q->end && is_digit(content[digits]); digits++) version = 10 * version + content[digits] - '0';
   if (digits < 5) return content;
+  if (version == GALERA_COMMENT_VERSION) return content + digits;
   /* MariaDB skips comments for its own later versions, and for MySQL 5.7 and later. */
   return version <= q->version && (version < 50700 || version > 99999 || mariadb_only) ? content + digits : NULL;
 }
@@ -65,7 +71,7 @@ static inline char *end_of_quoted(const query *q, char *start)
     char *backslashes = p;
     while (backslashes[-1] == '\\') backslashes--;
     /* In some character sets, the first backslash would be the second byte of a character. */
-    if (backslashes < p && (unsigned char) backslashes[-1] > 127 && (q->ascii_trail_bytes || !q->is_one_statement)) return NULL;
+    if (backslashes < p && (unsigned char) backslashes[-1] > 127 && q->ascii_trail_bytes) return NULL;
     if ((p - backslashes) % 2)
     {
       /* Other quotes may enclose a name, in which a backslash is an ordinary character. */
@@ -94,7 +100,7 @@ static inline char *skip_comments(const query *q, char *p)
         if (nests && starts(p, end, "/*")) return NULL;
       if (p < end) p += 2;
     }
-    else if (*p == '#' || (*p == '-' && starts(p, end, "--") && (p + 2 == end || (unsigned char) p[2] <= ' ')))
+    else if (*p == '#' || (*p == '-' && starts(p, end, "--") && (p + 2 == end || (unsigned char) p[2] <= ' ' || p[2] == DELETE_CHARACTER)))
       while (p < end && *p != '\n') p++;
     else break;
   }
@@ -127,6 +133,11 @@ static inline token unquoted(token t)
   return t.end - t.start > 1 && is_quote(*t.start) ? (token) {t.start + 1, t.end - 1} : t;
 }
 
+static inline size_t length_of(token t)
+{
+  return t.end - t.start;
+}
+
 static inline int is_empty(token t)
 {
   return t.start == t.end;
@@ -144,4 +155,11 @@ static inline int is_any(token t, const char *const *words)
 static inline token after(const query *q, token t)
 {
   return next(q, t.end);
+}
+
+/* Overwrites the tokens of a text with spaces. The comments stay, because an executable comment can begin or end between the tokens. */
+static inline void erase(const query *q, token text)
+{
+  for (token t = next(q, text.start); t.start < text.end; t = after(q, t))
+    memset(t.start, ' ', (t.end < text.end ? t.end : text.end) - t.start);
 }

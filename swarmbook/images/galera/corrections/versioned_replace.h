@@ -33,6 +33,7 @@ unsigned long long aria_table_flags(const handler *) __asm__("_ZNK8ha_maria11tab
 void *ha_resolve_by_legacy_type(MYSQL_THD thd, int type) __asm__("_Z25ha_resolve_by_legacy_typeP3THD14legacy_db_type");
 handler *get_new_handler(void *share, void *memory, void *engine) __asm__("_Z15get_new_handlerP11TABLE_SHAREP11st_mem_rootP10handlerton");
 void init_alloc_root(unsigned int key, void *memory, size_t block_size, size_t first_size, unsigned long flags);
+void free_root(void *memory, unsigned long flags);
 /* For the version 0, this tells whether the table is system-versioned. */
 int needs_new_history_format(const handler *, unsigned int version) __asm__("_ZNK7handler29check_versioned_compatibilityEj");
 
@@ -47,12 +48,13 @@ static unsigned long long corrected_table_flags(const handler *file)
 /* Must be called once, in a session's thread. */
 static inline void correct_versioned_replace(void)
 {
-  static void *memory[64]; /* a MEM_ROOT */
+  void *memory[64]; /* a MEM_ROOT */
   uintptr_t page_size = sysconf(_SC_PAGESIZE);
   flags_method *method;
   void *page;
   init_alloc_root(0, memory, 4096, 0, 0);
   method = get_new_handler(NULL, memory, ha_resolve_by_legacy_type(NULL, DB_TYPE_INNODB))->methods;
+  free_root(memory, 0);
   for (size_t i = METHOD_TABLE_HEADER; aria_methods[i] != aria_table_flags; i++) method++;
   page = (void *) ((uintptr_t) method & ~(page_size - 1));
   if (mprotect(page, page_size, PROT_READ | PROT_WRITE))

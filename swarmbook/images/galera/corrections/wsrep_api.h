@@ -1,4 +1,4 @@
-/* The parts of version 26 of the wsrep API that safe_ddl.c uses. Debian has no package with its header. */
+/* The parts of version 26 of the wsrep API that provider.c uses. Debian has no package with its header. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

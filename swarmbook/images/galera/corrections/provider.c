@@ -1,48 +1,38 @@
 /*
-  A replication provider that passes every call to Galera, and corrects what the server replicates.
+  The replication provider safe_ddl.so, which passes every call to Galera, and corrects what the server replicates.
   Every statement that Galera replicates as text comes through here, after parsing, also from a prepared statement or a stored
-  program. See docs/decisions/applications.md.
+  program. See docs/internals/decisions/applications.md.
 
-  - No member applies a later transaction until the schema change has ended. Two appliers could otherwise deadlock.
-  - Neither a session with LOCK TABLES nor another schema change of this member can deadlock with it.
-  - A session that it aborts leaves no damaged trigger in the table cache.
-  - The statement carries the settings of its session, and the clauses that the server loses when it rewrites a statement.
-  - A statement that fails on all members with the same error evicts none of them.
-  - A transaction carries the settings with which the other members compute its generated columns.
-  - A transaction conflicts with a concurrent change to any table that its events name.
-  - A statement that would leave the members different is refused.
-  - A statement that may have given them different rows is recorded, until the members have been compared.
+  This file makes no member apply a later transaction until a schema change has ended, because two appliers could deadlock.
+  It also makes a transaction conflict with a concurrent change to any table that its events name.
+  Each included file describes its correction.
 */
 #define _GNU_SOURCE
 #include <dlfcn.h>
-#include <fcntl.h>
-#include <unistd.h>
 #include "applier_invoker.h"
-#include "ddl_corrections.h"
-#include "ddl_grants.h"
 #include "ddl_refusals.h"
+#include "ddl_rewrite.h"
+#include "ddl_turns.h"
+#include "error_votes.h"
+#include "failed_statements.h"
+#include "grant_refusals.h"
+#include "lost_transaction.h"
 #include "replica_settings.h"
 #include "reprepare.h"
 #include "routine_grants.h"
-#include "row_settings.h"
 #include "table_cache.h"
-#include "table_maps.h"
-#include "turns.h"
+#include "table_map_events.h"
+#include "uncompared_tables.h"
 
-/* These paths are also in swarmbook/agent/paths.py. */
-#define UNCOMPARED_FOLDER "/var/lib/galera/uncompared"
-#define STOCK_DDL_MARKER "/var/lib/galera/test-with-stock-ddl"
+/* The key of a row consists of its database, its table and its values. */
+enum { ROW_KEY_PARTS = 3 };
 
-MYSQL_THD _current_thd(void);
-MYSQL_LEX_STRING *thd_query_string(MYSQL_THD thd);
 void forget_kill(MYSQL_THD thd) __asm__("_ZN3THD12reset_killedEv");
 
 static wsrep_provider galera;
 static __thread uint64_t last_transaction; /* the transaction whose write set this thread has begun */
 static __thread event_reader reader; /* reads that write set */
 static __thread MYSQL_THD write_set_owner; /* its session, which is not the current one when a fragment is certified */
-static __thread int has_streamed; /* see take_streamed_flag */
-static __thread char marker[100]; /* the file in UNCOMPARED_FOLDER for the running statement, if any */
 static int (*galera_certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback);
 
 /* The server replaces any other error code, and the message with it. */
@@ -50,20 +40,6 @@ static int refuse(const char *reason)
 {
   my_printf_error(ER_ERROR_DURING_COMMIT, REFUSAL "%s", 0, reason);
   return WSREP_NOT_ALLOWED;
-}
-
-/* Records the table if its rows may differ. No other change can commit now, so the count includes rows that came after check_rows. */
-static void record_if_uncompared(const change *c, int64_t seqno)
-{
-  table_name table = table_of_key(c, 1), new_table = table_of_key(c, 0);
-  long rows = count_rows(c->thd, &table);
-  int file;
-  if (rows == 0 || (rows == 1 && c->effect == DEPENDS_ON_ROW_ORDER)) return;
-  snprintf(marker, sizeof marker, UNCOMPARED_FOLDER "/%lld", (long long) seqno);
-  file = open(marker, O_WRONLY | O_CREAT | O_APPEND | O_SYNC | O_CLOEXEC, 0644);
-  if (file < 0 || dprintf(file, "%s.%s\n", new_table.database, new_table.name) < 0)
-    fprintf(stderr, "safe_ddl: the rows of %s.%s may differ between the members, and %s cannot be written\n", table.database, table.name, marker);
-  if (file >= 0) close(file);
 }
 
 static void read_replicated(change *c, token text)
@@ -82,6 +58,7 @@ static const char *examine(change *c, const wsrep_buffer *events, size_t count)
   read_replicated(c, c->sent);
   /* In a stored program, the server builds its version of ALTER EVENT from memory that it has freed. */
   if (!is_statement(&c->replicated, "ALTER", "EVENT")) read_replicated(c, c->event.text);
+  if ((refusal = check_definer(c))) return refusal;
   if (runs_only_here()) return NULL;
   if (IS_ANY(c->replicated.verb, "GRANT", "REVOKE")) return check_grant(c);
   if ((refusal = find_refusal(c))) return refusal;
@@ -95,13 +72,11 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   const char *refusal;
   token corrected;
   int status;
-  if (!c.thd || !count || !access(STOCK_DDL_MARKER, F_OK))
-    return galera.to_execute_start(provider, connection, keys, key_count, events, count, flags, position);
+  if (!c.thd || !count) return galera.to_execute_start(provider, connection, keys, key_count, events, count, flags, position);
   *position = (wsrep_position) {.seqno = -1};
   if (!take_turn(c.thd)) return WSREP_TRX_FAIL;
   if ((refusal = examine(&c, events, count))) status = refuse(refusal);
-  else if (builds_table(&c.replicated) && !apply_settings_in_replica(c.thd))
-    status = refuse("the replication thread cannot apply this statement's settings");
+  else if (!apply_settings_in_replica(&c)) status = refuse("the replication thread cannot apply this statement's settings");
   else if (!(corrected = correct_events(&c)).start) status = refuse("safe_ddl is out of memory");
   else
   {
@@ -123,29 +98,10 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   return status;
 }
 
-/*
-  If a schema change fails, the members vote with the codes of all its errors, warnings and notes. The warnings and notes depend on
-  the client's session, so this function leaves only the error, in the server's format.
-*/
-static const wsrep_buffer *vote_of(const wsrep_buffer *conditions)
-{
-  static const char format[] = " Error_code: %u;";
-  static __thread char text[32];
-  static __thread wsrep_buffer vote;
-  MYSQL_THD thd = _current_thd();
-  /* The vote on a failed row change begins with a message instead. */
-  if (!conditions || !conditions->size || !starts(conditions->data, conditions->data + conditions->size, " Error_code: ")) return conditions;
-  if (!thd || !thd_get_error_number(thd) || !access(STOCK_DDL_MARKER, F_OK)) return conditions;
-  vote = (wsrep_buffer) {text, snprintf(text, sizeof text, format, thd_get_error_number(thd)) + 1};
-  return &vote;
-}
-
 static int end_schema_change(wsrep_provider *provider, uint64_t connection, const wsrep_buffer *conditions)
 {
   int status;
-  /* A statement that has failed has changed no rows. */
-  if (*marker && conditions && conditions->size) unlink(marker);
-  *marker = 0;
+  finish_record(conditions && conditions->size);
   resume_automatic_grants();
   resume_table_cache();
   status = galera.to_execute_end(provider, connection, vote_of(conditions));
@@ -195,7 +151,7 @@ static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsr
   if (is_first_part) reader.bytes_read = 0;
   if (is_first_part && thd && has_own_row_settings(thd))
   {
-    token event = row_settings_event(thd);
+    token event = row_settings_event(thd, 0);
     status = event.start ? galera.append_data(provider, handle, &(wsrep_buffer) {event.start, length_of(event)}, 1, type, true) : WSREP_CONN_FAIL;
     free(event.start);
   }
@@ -203,12 +159,15 @@ static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsr
   return status == WSREP_OK ? galera.append_data(provider, handle, data, count, type, copy) : status;
 }
 
-/* Tells force_binlog.c whether this thread has replicated a fragment of a streaming transaction since the last call. */
-int take_streamed_flag(void)
+/* The server calls this function for each row that a statement changes, and for each table of a streaming transaction. */
+static int append_key(wsrep_provider *provider, wsrep_handle *handle, const wsrep_key *keys, size_t count, int type, bool copy)
 {
-  int result = has_streamed;
-  has_streamed = 0;
-  return result;
+  if (count && keys->count == ROW_KEY_PARTS)
+  {
+    if (is_outside_transaction(handle, keys)) return refuse_row();
+    allow_statement_rollback();
+  }
+  return galera.append_key(provider, handle, keys, count, type, copy);
 }
 
 /* Replicates a transaction. The server calls this function by its name if it has a callback, and otherwise calls certify. */
@@ -218,7 +177,7 @@ int wsrep_certify_v1(wsrep_provider *provider, uint64_t connection, void *handle
   int status;
   last_transaction = 0; /* each fragment of a streaming transaction is a write set */
   has_streamed = !(flags & WSREP_FLAG_TRX_END);
-  if (!holds_table_locks(thd) || !access(STOCK_DDL_MARKER, F_OK)) return galera_certify(provider, connection, handle, flags, position, callback);
+  if (!holds_table_locks(thd)) return galera_certify(provider, connection, handle, flags, position, callback);
   *position = (wsrep_position) {.seqno = -1};
   if (!take_turn(thd)) return WSREP_TRX_FAIL;
   status = galera_certify(provider, connection, handle, flags, position, callback);
@@ -241,6 +200,7 @@ int wsrep_loader(wsrep_provider *provider)
   if (!galera_certify || strcmp(provider->version, "26")) return 1;
   galera = *provider;
   provider->certify = certify;
+  provider->append_key = append_key;
   provider->append_data = append_data;
   provider->to_execute_start = start_schema_change;
   provider->to_execute_end = end_schema_change;

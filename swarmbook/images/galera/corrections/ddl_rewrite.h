@@ -1,6 +1,7 @@
 /* Rewrites a schema change so that the other members run it as its session does. */
 #pragma once
-#include "ddl_change.h"
+#include "definers.h"
+#include "row_settings.h"
 
 static void write_text(FILE *stream, const char *start, const char *end)
 {
@@ -27,6 +28,7 @@ static int write_statement(FILE *stream, const change *c)
   const statement *s = is_as_sent ? &sent : &c->replicated;
   const query *q = is_as_sent ? &sent_query : &c->q;
   token text = is_as_sent ? c->sent : c->event.text;
+  token definer_place = find_missing_definer(c->thd, q, s);
   char *rest = text.start;
   if (builds_table(s) || is(s->object, "VIEW"))
   {
@@ -43,8 +45,12 @@ static int write_statement(FILE *stream, const change *c)
     write_text(stream, text.start, rest);
     fputs(" IF EXISTS", stream);
   }
-  /* A time limit could expire on one member alone. The server ignores it on this member too. */
-  for (token wait = s->object; !is_empty(wait = find_wait_clause(q, s, wait)); rest = wait.end) write_text(stream, rest, wait.start);
+  if (!is_empty(definer_place))
+  {
+    write_text(stream, rest, definer_place.start);
+    fputs("DEFINER=CURRENT_USER ", stream);
+    rest = definer_place.start;
+  }
   write_text(stream, rest, text.end);
   return count;
 }
@@ -53,25 +59,37 @@ static int write_statement(FILE *stream, const change *c)
 static token correct_events(const change *c)
 {
   token events = {NULL, NULL};
+  event_edits edits = {{NULL, NULL}};
   char *data = NULL;
-  size_t size, time_size, status_size;
+  size_t size, first_size, status_size;
   FILE *stream = open_memstream(&data, &size);
-  int settings;
+  int settings, has_failed;
   if (!stream) return events;
-  write_time_zone(stream, c->thd);
   write_microseconds(stream, c->thd);
   if (IS_ANY(c->replicated.object, "VIEW", "PROCEDURE", "FUNCTION", "EVENT")) write_account(stream, c->thd);
-  time_size = ftell(stream);
+  first_size = ftell(stream);
   write_collations(stream, c->thd);
   status_size = ftell(stream);
   settings = write_statement(stream, c);
-  if (!fclose(stream))
+  has_failed = fclose(stream);
+  if (!has_failed && has_own_row_settings(c->thd))
   {
-    token text = {data + status_size, data + size};
-    /* This member's binary log gets the settings too, for standbys and restores. */
-    int has_failed = settings && builds_table(&c->replicated) && set_query(c->thd, text.start, length_of(text));
-    if (!has_failed) events = rebuild(&c->event, (token) {data, data + time_size}, (token) {data + time_size, text.start}, text);
+    edits.first_event = row_settings_event(c->thd, c->event.has_checksum);
+    has_failed = !edits.first_event.start;
   }
+  if (!has_failed)
+  {
+    query q = statement_ending_at(c->thd, data + size);
+    edits.first_status = (token) {data, data + first_size};
+    edits.last_status = (token) {data + first_size, data + status_size};
+    edits.text = (token) {data + status_size, data + size};
+    /* A time limit could expire on one member alone. The server ignores it on this member too. */
+    erase_wait_clauses(&q, edits.text.start);
+    /* This member's binary log gets the settings too, for standbys and restores. */
+    has_failed = settings && builds_table(&c->replicated) && set_query(c->thd, edits.text.start, length_of(edits.text));
+  }
+  if (!has_failed) events = rebuild(&c->event, &edits);
+  free(edits.first_event.start);
   free(data);
   return events;
 }

@@ -22,7 +22,6 @@ extern void *log_methods[] __asm__("binlog_tp");
 /* The rollback method is among the first members of the binary log's structure. */
 enum { FIRST_LOG_METHODS = 20 };
 
-MYSQL_LEX_STRING *thd_query_string(MYSQL_THD thd);
 void discard_statement_cache(MYSQL_THD thd) __asm__("_Z30wsrep_thd_binlog_stmt_rollbackP3THD");
 
 static int rolls_back_to_savepoint(MYSQL_THD thd)
@@ -31,7 +30,7 @@ static int rolls_back_to_savepoint(MYSQL_THD thd)
   query q;
   token verb;
   if (!text->str) return 0;
-  q = query_ending_at(thd, text->str + text->length);
+  q = statement_ending_at(thd, text->str + text->length);
   verb = read_statement(&q, text->str).verb;
   return is(verb, "ROLLBACK") && !is_empty(find_outer(&q, verb, "TO"));
 }

@@ -1,0 +1,40 @@
+/*
+  Keeps the other members from committing the rows of a statement that has failed inside a transaction.
+
+  - Without binary logs, the server removes only the last 8 KiB of those rows from the write set, because the log does not take part
+    in the statement's rollback.
+  - In a streaming transaction, some of the rows may already be replicated. The server then aborts the transaction, unless the
+    statement has run a trigger or a function. logging_plugin.c aborts it in that case too.
+*/
+#pragma once
+#include "session.h"
+
+#define OPTION_NOT_AUTOCOMMIT (1ULL << 19)
+#define OPTION_BEGIN (1ULL << 20)
+
+extern char wsrep_emulate_bin_log;
+#if MYSQL_VERSION_ID < 110000
+extern void *binary_log __asm__("binlog_hton");
+#define JOIN_SYMBOL "_Z17trans_register_haP3THDbP10handlertony"
+#else
+extern char binary_log[] __asm__("binlog_tp");
+#define JOIN_SYMBOL "_Z17trans_register_haP3THDbP23transaction_participanty"
+#endif
+void join_transaction(MYSQL_THD thd, bool is_whole_transaction, void *participant, unsigned long long id) __asm__(JOIN_SYMBOL);
+
+static __thread int has_streamed;
+
+/* Must be called for each row, before the server logs it. Only the first call of a statement has an effect. */
+static void allow_statement_rollback(void)
+{
+  MYSQL_THD thd = wsrep_emulate_bin_log ? _current_thd() : NULL;
+  if (thd && wsrep_thd_is_local(thd) && thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN)) join_transaction(thd, false, binary_log, 0);
+}
+
+/* Tells whether this thread has replicated a fragment of a streaming transaction since the last call. */
+int take_streamed_flag(void)
+{
+  int result = has_streamed;
+  has_streamed = 0;
+  return result;
+}

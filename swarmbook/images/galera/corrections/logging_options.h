@@ -1,0 +1,24 @@
+/*
+  Undoes the two session settings with which a member would log other changes than it commits.
+
+  - With sql_log_bin = 0, the other members still log a change. This member's binary log would lack it, and the gap could not be told
+    from a statement that wrote nothing. See docs/internals/decisions/backups.md.
+  - With unique_checks = 0, InnoDB inserts in bulk. A statement that fails during a bulk insert also undoes the transaction's earlier
+    statements, but their rows are still logged and replicated.
+*/
+#pragma once
+#include "session.h"
+
+#define OPTION_BIN_LOG (1ULL << 18)
+#define OPTION_RELAXED_UNIQUE_CHECKS (1ULL << 27)
+
+static void correct_logging_options(MYSQL_THD thd)
+{
+  /* This variable is one bit of the session's options, so its address is that of all the options. */
+  unsigned long long *options = session_value(VARIABLE("sql_log_off"), thd, NULL);
+  char *logs;
+  if (*options & OPTION_RELAXED_UNIQUE_CHECKS) *options &= ~OPTION_RELAXED_UNIQUE_CHECKS;
+  if (!opt_bin_log || *(logs = session_value(VARIABLE("sql_log_bin"), thd, NULL))) return;
+  *logs = 1;
+  *options |= OPTION_BIN_LOG;
+}

@@ -1,0 +1,93 @@
+/*
+  The audit plugin force_binlog, which makes a session log exactly the changes that it commits, if Galera replicates them.
+  Each included file describes its correction.
+*/
+#include <dlfcn.h>
+#include <pthread.h>
+#include "applier_invoker.h"
+#include "create_select.h"
+#include "logging_options.h"
+#include "savepoint_crash.h"
+#include "versioned_replace.h"
+
+#define PROVIDER "/usr/lib/galera/safe_ddl.so"
+
+char wsrep_thd_is_local_toi(const MYSQL_THD thd), wsrep_thd_is_toi(const MYSQL_THD thd);
+void wsrep_thd_self_abort(MYSQL_THD thd);
+
+static int (*take_streamed_flag)(void);              /* see failed_statements.h */
+static void (*reset_replica_settings)(MYSQL_THD thd); /* see replica_settings.h */
+
+static int init(void *plugin)
+{
+  void *provider = dlopen(PROVIDER, RTLD_NOW);
+  if (!provider) return 1;
+  take_streamed_flag = dlsym(provider, "take_streamed_flag");
+  reset_replica_settings = dlsym(provider, "reset_replica_settings");
+  return !take_streamed_flag || !reset_replica_settings;
+}
+
+static void forget_earlier_fragments(void)
+{
+  take_streamed_flag();
+}
+
+/* A statement locks all its tables before it writes a row, also those of its triggers and functions. */
+static void on_write_lock(MYSQL_THD thd, const struct mysql_event_table *event)
+{
+  int is_system_table = !strcmp(event->database.str, "mysql");
+  /* The server turns logging off while it writes to Galera's own tables, as at the end of a streaming transaction. */
+  if (is_system_table && !strncmp(event->table.str, "wsrep_", strlen("wsrep_"))) return;
+  correct_logging_options(thd);
+  if (!is_system_table) forget_earlier_fragments();
+  /* Every statement that needs its invoker writes to a system table before it is logged. */
+  else if (opt_bin_log && wsrep_thd_is_toi(thd) && !wsrep_thd_is_local_toi(thd)) adopt_invoker(thd);
+}
+
+/* Runs whenever a statement locks, creates, alters or drops a table. */
+static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
+{
+  if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK) on_write_lock(thd, event);
+  else correct_logging_options(thd);
+  if (event->event_subclass == MYSQL_AUDIT_TABLE_CREATE) prepare_definition(thd, event->query_id);
+}
+
+/* Runs before and after each statement, also in a stored program. Only a client's successful query has a result. */
+static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *event)
+{
+  int begins = event->event_subclass == MYSQL_AUDIT_GENERAL_LOG;
+  int ends = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS;
+  if (begins || ends) correct_logging_options(thd);
+  /* A replication thread reports a statement only after it has run. */
+  if (begins && thd_is_slave(thd)) reset_replica_settings(thd);
+  if (event->event_subclass == MYSQL_AUDIT_GENERAL_RESULT) forget_earlier_fragments();
+  if (ends && event->general_error_code && take_streamed_flag()) wsrep_thd_self_abort(thd);
+  if (ends) restore_definition_settings(thd, event->query_id);
+}
+
+static void correct_server_methods(void)
+{
+  correct_versioned_replace();
+  if (opt_bin_log) correct_savepoint_rollback();
+}
+
+static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)
+{
+  static pthread_once_t first_event = PTHREAD_ONCE_INIT;
+  int is_table_event = event_class == MYSQL_AUDIT_TABLE_CLASS;
+  if (is_table_event && ((const struct mysql_event_table *) event)->read_only) return;
+  if (!thd || !wsrep_on(thd) || wsrep_thd_is_applying(thd)) return;
+  pthread_once(&first_event, correct_server_methods);
+  if (is_table_event) on_table_event(thd, event);
+  else on_general_event(thd, event);
+}
+
+static struct st_mysql_audit descriptor = {
+  MYSQL_AUDIT_INTERFACE_VERSION, NULL, notify, {MYSQL_AUDIT_GENERAL_CLASSMASK | MYSQL_AUDIT_TABLE_CLASSMASK}};
+
+maria_declare_plugin(force_binlog)
+{
+  MYSQL_AUDIT_PLUGIN, &descriptor, "force_binlog", "swarmbook", "Logs every change that Galera replicates",
+  PLUGIN_LICENSE_GPL, init, NULL, 0x0102, NULL, NULL, "1.2", MariaDB_PLUGIN_MATURITY_STABLE
+}
+maria_declare_plugin_end;

@@ -1,0 +1,112 @@
+/*
+  Rewrites one statement before the server parses it. The statement keeps its length.
+  If it is not certain how the server will parse a part of the statement, the rest is left unchanged.
+
+  The rules for untrusted input in tokens.h also apply here.
+*/
+#pragma once
+#include <stdio.h>
+#include "ddl_analysis.h"
+
+#define NO_EFFECT "MIN_ROWS=0"
+
+typedef struct
+{
+  token database;           /* the default database */
+  const char *unreplicated; /* ",DATABASE.TABLE,DATABASE.TABLE,", or NULL */
+  int may_set_definer;
+  int (*is_temporary)(void *thd, const table_name *table);
+  void *thd;
+} context;
+
+/* Tells whether the statement's table keeps its engine: a system table, a temporary table, or one in mariadb_unreplicated. */
+static inline int is_exempt(const query *q, const context *session, const statement *s)
+{
+  char entry[sizeof(table_name) + 2];
+  table_name names;
+  token database = session->database;
+  token table = after(q, s->object);
+  while (IS_ANY(table, "IF", "NOT", "EXISTS")) table = after(q, table);
+  if (is(after(q, table), "."))
+  {
+    database = unquoted(table);
+    table = after(q, after(q, table));
+  }
+  table = unquoted(table);
+  if (IS_ANY(database, "mysql", "sys")) return 1;
+  snprintf(names.database, sizeof names.database, "%.*s", (int) length_of(database), database.start);
+  snprintf(names.name, sizeof names.name, "%.*s", (int) length_of(table), table.start);
+  if (is(s->verb, "ALTER") && session->is_temporary(session->thd, &names)) return 1;
+  snprintf(entry, sizeof entry, ",%s.%s,", names.database, names.name);
+  return session->unreplicated && strstr(session->unreplicated, entry);
+}
+
+/* If the table option that begins with `name` requires MyISAM or Aria, replaces it with an option that has no effect. */
+static inline void replace_option(const query *q, token name)
+{
+  token value;
+  int needs_other_engine;
+  if (!IS_ANY(name, "ENGINE", "ROW_FORMAT", "TRANSACTIONAL")) return;
+  if (is(value = after(q, name), "=")) value = after(q, value);
+  if (is(name, "ENGINE")) needs_other_engine = IS_ANY(unquoted(value), "MyISAM", "Aria", "Maria");
+  else if (is(name, "ROW_FORMAT")) needs_other_engine = IS_ANY(value, "FIXED", "PAGE");
+  else needs_other_engine = IS_ANY(value, "0", "1");
+  if (!needs_other_engine || memchr(name.start, '*', value.end - name.start)) return;
+  memset(name.start, ' ', value.end - name.start);
+  memcpy(name.start, NO_EFFECT, strlen(NO_EFFECT));
+}
+
+static inline void replace_engine(const query *q, const statement *s)
+{
+  int has_partitions = 0;
+  long depth = 0;
+  for (token last = s->object, t = after(q, last); !ends_statement(t) && !is(t, "SELECT"); last = t, t = after(q, t))
+  {
+    depth += is(t, "(") - is(t, ")");
+    has_partitions |= is(t, "PARTITION");
+    /* Elsewhere, the names of the options are column names. */
+    if ((!depth || has_partitions) && !IS_ANY(last, "CHANGE", "COLUMN", "STORAGE")) replace_option(q, t);
+  }
+}
+
+/* Returns the end of the user name or host name that starts with `t`, or NULL if there is no such name. */
+static inline char *end_of_name(const query *q, token t)
+{
+  char *p = t.end;
+  if (is_empty(t) || !(is_quote(*t.start) || in_word(*t.start))) return NULL;
+  if (!is_quote(*t.start))
+    while (p < q->end && (in_word(*p) || *p == '.')) p++;
+  return p;
+}
+
+/* Removes the clause DEFINER = USER[@HOST]. */
+static inline void remove_definer(const query *q, token keyword)
+{
+  token equals = after(q, keyword);
+  token user = after(q, equals);
+  char *end = end_of_name(q, user);
+  if (!is(equals, "=") || !end || IS_ANY(user, "CURRENT_USER", "CURRENT_ROLE")) return;
+  if (is(next(q, end), "@")) end = end_of_name(q, after(q, next(q, end)));
+  if (end) erase(q, (token) {keyword.start, end});
+}
+
+static inline void rewrite_settings(const query *q, const context *session, const statement *s)
+{
+  for (token last = s->first_setting, t = last; t.start < s->settings_end.start; last = t, t = after(q, t))
+  {
+    /* No event reaches logging_plugin.c before some DDL is logged, so the value is assigned to a harmless variable. */
+    if (is(t, "sql_log_bin") && is(after(q, t), "=")) memcpy(t.start, "sql_notes  ", length_of(t));
+    if (is(last, "=") && is(unquoted(t), "RSU") && !session->may_set_definer) memcpy(unquoted(t).start, "TOI", 3);
+  }
+}
+
+static inline void rewrite(const query *q, const context *session, const statement *s)
+{
+  token t = after(q, s->verb);
+  rewrite_settings(q, session, s);
+  if (!IS_ANY(s->verb, "CREATE", "ALTER")) return;
+  while (IS_ANY(t, "OR", "REPLACE", "ONLINE", "IGNORE")) t = after(q, t);
+  if (is(t, "ALGORITHM")) t = after(q, after(q, after(q, t)));
+  if (is(t, "DEFINER") && !session->may_set_definer) remove_definer(q, t);
+  if (is(t, "TABLE") && !is_exempt(q, session, s)) replace_engine(q, s);
+}

@@ -1,0 +1,39 @@
+/* Asks the server about a table while a client's statement is about to be replicated. */
+#pragma once
+#include "server_queries.h"
+
+/* Counts the table's entries in a view of information_schema. These queries do not wait for LOCK TABLES. */
+static inline long count_entries(const table_name *table, const char *view, const char *condition, const char *operand)
+{
+  question asked;
+  snprintf(asked.sql, sizeof asked.sql, "SELECT 1 FROM information_schema.%s WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s AND %s %s LIMIT 1",
+           view, as_string(table->database, strlen(table->database)).text, as_string(table->name, strlen(table->name)).text, condition, operand);
+  return ask(&asked);
+}
+
+static inline int has_column(void *table, token name)
+{
+  return count_entries(table, "COLUMNS", "COLUMN_NAME =", as_string(name.start, length_of(name)).text) > 0;
+}
+
+static inline int has_counter(void *table, token except)
+{
+  return count_entries(table, "COLUMNS", "EXTRA LIKE '%auto_increment%' AND COLUMN_NAME <>", as_string(except.start, length_of(except)).text) != 0;
+}
+
+/* A unique key on NOT NULL columns also counts, because InnoDB orders the rows by it. */
+static inline int has_primary_key(const table_name *table)
+{
+  return count_entries(table, "COLUMNS", "COLUMN_KEY =", "'PRI'") > 0;
+}
+
+/* Returns 0, 1, 2 for more rows, or NO_ANSWER. A missing table has no rows, and the history of a versioned table counts. */
+static inline long count_rows(MYSQL_THD thd, const table_name *table)
+{
+  question asked;
+  const char *history = count_entries(table, "TABLES", "TABLE_TYPE =", "'SYSTEM VERSIONED'") > 0 ? "FOR SYSTEM_TIME ALL" : "";
+  /* The client's own LOCK TABLES would block the query. The server's estimate can show that there are rows, but not that there are none. */
+  if (holds_table_locks(thd)) return count_entries(table, "TABLES", "TABLE_ROWS >", "0") > 0 ? 2 : NO_ANSWER;
+  snprintf(asked.sql, sizeof asked.sql, "SELECT 1 FROM %s.%s %s LIMIT 2", as_identifier(table->database).text, as_identifier(table->name).text, history);
+  return ask(&asked) == NO_ANSWER && asked.error == ER_NO_SUCH_TABLE ? 0 : asked.rows;
+}
