@@ -15,7 +15,14 @@ from swarmbook.components.sql.schema import (
     user_databases,
 )
 from swarmbook.components.sql.server import Server
-from swarmbook.components.sql.statements import TABLE, Statement, database_and_table, names_in
+from swarmbook.components.sql.statements import (
+    SYSTEM_DATABASES,
+    TABLE,
+    Statement,
+    database_and_table,
+    names_in,
+    qualified_names,
+)
 
 _CHILD_TABLES_QUERY = """SELECT CONSTRAINT_SCHEMA, TABLE_NAME, UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME
 FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE NOT %s OR CONCAT(DELETE_RULE, UPDATE_RULE) RLIKE 'CASCADE|SET'"""
@@ -72,23 +79,38 @@ def with_cascades(server: Server, tables: Iterable[SchemaObject]) -> set[SchemaO
 
 
 class Catalog:
-    """A server's objects, for a search by name. The search ignores case and databases, so it may find too much."""
+    """A server's objects, for a search by name. The search ignores case, so it may find too much."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
         server.reset_session()
-        self.objects = objects_of(server, user_databases(server))
+        databases = user_databases(server)
+        self._databases = {name.lower() for name in (*databases, *SYSTEM_DATABASES)}
+        self.objects = objects_of(server, databases)
         self._by_name: dict[str, list[SchemaObject]] = {}
         for item in self.objects:
             self._by_name.setdefault(item.name.lower(), []).append(item)
 
     def named_in(self, texts: Iterable[str]) -> set[SchemaObject]:
-        """Return the objects whose names occur in some SQL texts."""
+        """Return the objects whose names occur in some SQL texts, in whichever database they are."""
         named: set[SchemaObject] = set()
         for text in texts:
             for name in names_in(text):
                 named.update(self._by_name.get(name.lower(), ()))
         return named
+
+    def used_by(self, text: str, default_database: str) -> set[SchemaObject]:
+        """Return the objects that an SQL text may use, without those of the same name in other databases."""
+        used = set()
+        for word in qualified_names(text):
+            is_qualified = word.qualifier.lower() in self._databases
+            database = word.qualifier if is_qualified else default_database
+            for item in self._by_name.get(word.name.lower(), ()):
+                # In `t.id` and `t.*`, the table is one that the statement also names elsewhere.
+                is_mention = word.is_qualifier and item.kind == "TABLE"
+                if item.database.lower() == database.lower() and not is_mention:
+                    used.add(item)
+        return used
 
     def with_dependencies(self, items: Iterable[SchemaObject]) -> dict[SchemaObject, Definition]:
         """Read the definitions of some objects, and of everything that those definitions name."""
@@ -98,7 +120,7 @@ class Catalog:
             item = pending.pop()
             if item not in definitions:
                 definitions[item] = definition_of(self._server, item)
-                pending += self.named_in([definitions[item].sql])
+                pending += self.used_by(definitions[item].sql, item.database)
         return {item: definitions[item] for item in self.objects if item in definitions}
 
 

@@ -135,7 +135,38 @@ def quote(*names: str) -> str:
 def names_in(text: str) -> list[str]:
     """Return the words and quoted names in SQL, without the quotes. Strings and comments are skipped."""
     names = filter(None, re.findall(f"{STRING}|{COMMENT}|({NAME})", f"{text}\n", re.S))
-    return [name[1:-1].replace(2 * name[0], name[0]) if name[0] in '`"' else name for name in names]
+    return [_unquoted(name) for name in names]
+
+
+@dataclass(frozen=True)
+class QualifiedName:
+    """A word or a quoted name in SQL.
+
+    Args:
+        qualifier: The name before its dot; empty if there is none.
+        is_qualifier: Whether a dot follows it.
+    """
+
+    qualifier: str
+    name: str
+    is_qualifier: bool
+
+
+def qualified_names(text: str) -> list[QualifiedName]:
+    """Return the same names as :func:`names_in`, each with its place in a dotted name."""
+    parts = ["", "", *filter(None, re.findall(rf"{STRING}|{COMMENT}|({NAME}|\.)", f"{text}\n", re.S)), ""]
+    names = []
+    for before_previous, previous, part, following in zip(parts, parts[1:], parts[2:], parts[3:]):
+        if part != ".":
+            qualifier = _unquoted(before_previous) if previous == "." else ""
+            names.append(QualifiedName(qualifier, _unquoted(part), is_qualifier=following == "."))
+    return names
+
+
+def _unquoted(name: str) -> str:
+    if name.startswith(("`", '"')):
+        return name[1:-1].replace(2 * name[0], name[0])
+    return name
 
 
 def database_and_table(name: str, database: str) -> tuple[str, str]:

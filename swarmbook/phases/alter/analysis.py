@@ -280,8 +280,9 @@ def _analyze(
     analysis = replace(analysis, size=size, changed=changed, before=fingerprint(before), after=fingerprint(after))
 
     if item.statement.changes_rows:
-        if diverged.isdisjoint(before):
-            analysis = replace(analysis, partial_size=_row_change_size(scratch, analysis, before, sizes))
+        used = Catalog(scratch.admin).used_by(item.statement.text, item.database)
+        if diverged.isdisjoint(used):
+            analysis = replace(analysis, partial_size=_row_change_size(scratch, analysis, used, sizes))
     elif item.change and changed == {item.change.table} and changed.isdisjoint(diverged):
         table = item.change.table
         copied = rebuilt_partitions_size(scratch.cluster, table, files, tablespace_ids(scratch.admin, table))

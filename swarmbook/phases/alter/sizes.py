@@ -37,7 +37,7 @@ def involved_size(server: Server, item: ScriptStatement, size_of: Callable[[Sche
     if item.change and not item.statement.has_word("PARTITION"):
         return size_of(item.change.table)
     catalog = Catalog(server)
-    named = catalog.named_in([item.statement.text])
+    named = catalog.used_by(item.statement.text, item.database)
     indirect = catalog.with_dependencies(other for other in named if other.kind != "TABLE")
     return sum(size_of(table) for table in {*named, *indirect} if table.kind == "TABLE")
 

@@ -55,6 +55,48 @@ def test_a_table_of_the_same_name_in_another_database_does_not_count(bench):
     assert {change.seconds for change in changes} == {1}
 
 
+@pytest.fixture
+def large_namesake(bench):
+    """Create a small table and a view of it, and large ones of the same names in the database `other`."""
+    objects = f"{COLUMNS}; CREATE VIEW v AS SELECT * FROM t"
+    bench.sql(f"{objects}; CREATE DATABASE other; GRANT ALL ON other.* TO app; USE other; {objects}; {ROWS}")
+    bench.sql("CREATE VIEW w AS SELECT * FROM other.v")
+    yield
+    bench.sql("DROP DATABASE other")
+
+
+@pytest.mark.usefixtures("large_namesake")
+@pytest.mark.parametrize(
+    "script",
+    [
+        "UPDATE t SET n = 2",
+        "UPDATE v SET n = 2",
+        "DELETE t FROM t JOIN app.t AS b ON b.n = t.id",
+        "CREATE TABLE c (PRIMARY KEY (id)) SELECT * FROM t; UPDATE c SET n = 2",
+        "USE other; UPDATE `app` . `t` SET t.n = 2",
+        "UPDATE t SET n = 2; UPDATE other.t SET pad = 'y' WHERE id = 1",
+    ],
+)
+def test_a_large_table_of_the_same_name_in_another_database_does_not_count(bench, script):
+    assert {change.seconds for change in bench.plan(script)} == {1}
+
+
+@pytest.mark.usefixtures("large_namesake")
+@pytest.mark.parametrize(
+    "script",
+    [
+        "UPDATE other.t SET n = 2",
+        "UPDATE other /* large */ . `v` SET n = 2",
+        "USE other; UPDATE t SET n = 2",
+        "INSERT INTO t SELECT t.* FROM other.t",
+        "UPDATE t SET n = (SELECT MAX(pad) FROM other.t)",
+        "INSERT INTO t SELECT * FROM w",
+    ],
+)
+def test_a_large_table_in_another_database_counts_if_the_statement_uses_it(bench, script):
+    assert bench.plan(script, max_pause=100)[-1].seconds > 1
+
+
 @pytest.mark.parametrize(
     ("partitions", "script"),
     [
