@@ -151,12 +151,23 @@ def test_a_table_behind_a_view_counts_with_its_size(cluster):
     cluster.book("alter", "CREATE TABLE c AS SELECT * FROM v").refused(2, "--max-pause")
 
 
+def test_a_large_table_of_the_same_name_in_another_database_does_not_count(cluster):
+    large = "CREATE TABLE other.t (id INT PRIMARY KEY, pad CHAR(200)) SELECT seq id, 'x' pad FROM seq_1_to_50000"
+    sql(cluster, f"{SMALL}; CREATE DATABASE other; {large}")
+    try:
+        cluster.book("alter", "UPDATE other.t SET pad = 'y'").refused(2, "--max-pause")
+        cluster.book("alter", "UPDATE t SET n = 7").expect(0)
+    finally:
+        sql(cluster, "DROP DATABASE other")
+    assert everywhere(cluster, "SELECT MIN(n) FROM t") == "7"
+
+
 def test_files_are_told_apart_by_their_path_in_any_checkout(cluster, tmp_path):
     sql(cluster, SMALL)
     text = "-- migrate:up\nUPDATE t SET n = n + 1;\n-- migrate:down\nDROP TABLE t;\n"
     for checkout in ("first", "second"):
         subprocess.run(["git", "init", "-q", tmp_path / checkout], check=True)
-    alter_file(cluster, tmp_path / "first/1/sql/up.sql", text).expect(0)
+    alter_file(cluster, tmp_path / "first/1/sql/up.sql", text).expect(0, "skipped: down section")
     alter_file(cluster, tmp_path / "first/2/sql/up.sql", text).expect(0)
     repeated = tmp_path / "second/2/sql/up.sql"
     alter_file(cluster, repeated, text, "--yes").expect(0, "--again")

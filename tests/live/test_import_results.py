@@ -61,6 +61,18 @@ def test_a_script_with_procedures_and_transactions_gives_the_result_of_the_stock
     assert "--sandbox" in (cluster.runs[-1] / "ledger.jsonl").read_text()
 
 
+def test_a_down_section_is_reported_and_a_doubtful_heading_is_refused(cluster):
+    script = "{}\nCREATE TABLE state (id INT PRIMARY KEY);\n{}\nINSERT INTO state VALUES (1);\nDROP TABLE state;\n"
+    load(cluster, script.format("-- Up: the host answers", "-- Down: it does not")).refused(2, "line 3")
+    assert everywhere(cluster, "SHOW TABLES") == ""
+    result = load(cluster, script.format("-- +goose Up", "-- +goose Down")).expect(0)
+    assert everywhere(cluster, "SHOW TABLES") == "state"
+    note = checks(cluster)["skipped: down section"]
+    assert re.findall(r"\d+", note.seen) == ["2", "4", "5"]
+    assert note.seen in result.output
+    assert note.seen in (cluster.runs[-1] / "report.html").read_text()
+
+
 @pytest.mark.parametrize("last_word", ["b", "🙂"])
 def test_a_file_that_is_planned_without_its_rows_is_still_checked_and_compared(cluster, last_word):
     rows = "".join(f"INSERT INTO t VALUES ({number}, REPEAT('a', 9), '{'x' * 60000}');\n" for number in range(200))

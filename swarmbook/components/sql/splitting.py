@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from functools import cache
 
 from swarmbook.components.sql.statements import COMMENT, QUOTED, Statement, assignments, variable_name
 
 #: At the start of a statement, the client takes two hyphens as a comment even if no space follows.
 _LEADING_COMMENTS = re.compile(rf"(?:\s+|\xef\xbb\xbf|--[^\n]*\n|{COMMENT})*".encode(), re.S)
-_DELIMITER = re.compile(rb"DELIMITER[ \t]+(\S+)[^\n]*\n", re.I)
+_DELIMITER = re.compile(rb"DELIMITER[ \t]+(\S+)([^\n]*)\n", re.I)
 _INSERT_END = re.compile(rb";\r?\n")
 _SHIFT_JIS = r"[\x81-\x9f\xe0-\xfc][\x40-\x7e\x80-\xfc]"
 #: The two-byte characters of the character sets in which a second byte can look like a backslash or a backtick.
@@ -22,15 +22,19 @@ DOUBLE_BYTES = {
 }
 #: The client runs USE at the end of its line, even without a delimiter.
 _USE_LINE = re.compile(rb"USE[ \t]+(`[^`\n]+`|[\w-]+)(?=[ \t]*\r?\n)", re.I)
-#: The comments that open the sections of a migration file for dbmate, goose, sql-migrate, Play and MyBatis.
-_TOOL_HEADING = re.compile(rb"\W*(?:migrate:|\+goose\s+|\+migrate\s+|!|//\s*@)(up|down|undo)s?\b", re.I)
-_PLAIN_HEADING = re.compile(
-    rb"\W*(?:migrat\w+\W+)?(up|down|undo|rollback)\b(?:\W+(?:migration|script|section))?(?:\s*[:(].*|[^\w;]*)", re.I
-)
 
 
-class UnclearSection(ValueError):
-    """A comment may or may not open the section that undoes a migration."""
+class UnclearScript(ValueError):
+    """It is not clear which statements a script is meant to run.
+
+    Args:
+        problem: Completes a sentence about the line.
+    """
+
+    def __init__(self, line: int, problem: str, remedy: str) -> None:
+        super().__init__(f"line {line} {problem}")
+        self.line = line
+        self.remedy = remedy
 
 
 class UnterminatedStatement(ValueError):
@@ -87,6 +91,7 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
 
     Raises:
         UnterminatedStatement: The script ends in a string or a comment, or lacks a delimiter that it needs.
+        UnclearScript: A statement follows DELIMITER on the same line, where the client ignores it.
     """
     buffer = comments = b""
     position = 0
@@ -108,6 +113,11 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
             comments += leading[0]
             position = leading.end()
             if command := _DELIMITER.match(buffer, position):
+                if command[2].strip()[:1].isalpha():
+                    line += buffer.count(b"\n", counted, position)
+                    raise UnclearScript(line, "has text after DELIMITER", "move that text to a line of its own")
+                # The line break keeps the distance between the comments and the statement.
+                comments += b"\n"
                 delimiter = command[1]
                 position = command.end()
                 continue
@@ -125,33 +135,6 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
     if position < len(buffer):
         raise UnterminatedStatement
     yield Statement(b"", comments)
-
-
-def up_section(
-    statements: Iterable[Statement], on_skipped: Callable[[Statement], None] = lambda statement: None
-) -> Iterator[Statement]:
-    """Leave out the section of a migration file that undoes the migration.
-
-    Raises:
-        UnclearSection: Statements follow a heading such as "Rollback", or "Down" without "Up".
-    """
-    section = b""
-    for statement in statements:
-        is_unclear = False
-        for line in statement.comments.lower().splitlines():
-            if heading := _TOOL_HEADING.match(line):
-                section = heading[1]
-            elif heading := _PLAIN_HEADING.fullmatch(line):
-                if heading[1] == b"up" or (heading[1] == b"down" and section):
-                    section = heading[1]
-                elif b";" not in line:
-                    is_unclear = True
-        if section not in (b"", b"up"):
-            on_skipped(statement)
-            continue
-        if is_unclear and statement.code:
-            raise UnclearSection("a comment seems to open a down section; remove it, or write it as -- migrate:down")
-        yield statement
 
 
 def _whole_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:

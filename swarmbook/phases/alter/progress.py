@@ -10,6 +10,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import involved_definitions
 from swarmbook.components.sql.replacements import canonical, replaced_since, whole_database
 from swarmbook.components.sql.schema import Definition, SchemaObject, objects_of
+from swarmbook.components.sql.skipped import Skipped
 from swarmbook.components.sql.statements import names_in
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.copy import TableCopy
@@ -33,6 +34,7 @@ class PendingWork:
         applied: The statements that have been applied.
         entries: The journal's entry for each applied statement, by the statement's ID.
         items: The statements to run.
+        skipped: The statements that never run.
         repeated: The IDs of the ``items`` that the journal already has, if ``alter_again`` is set.
         outdated: The IDs of the entries to delete, because the change starts from its first statement again.
         definitions: The objects that ``items`` involve, without leftovers.
@@ -44,6 +46,7 @@ class PendingWork:
     applied: list[ScriptStatement]
     entries: Mapping[str, Mapping[str, Any]]
     items: list[ScriptStatement]
+    skipped: Skipped
     repeated: frozenset[str]
     outdated: frozenset[str]
     definitions: Mapping[SchemaObject, Definition]
@@ -189,7 +192,7 @@ def _needed_definitions(
 
 def pending_work(target: Target, *, again: bool = False) -> PendingWork:
     """Read the statements, and compare them with the journal."""
-    items = read_script(target)
+    items, skipped = read_script(target)
     journal = target.journal()
     copies = {id: TableCopy.from_entry(entry) for id, entry in journal.items() if entry.get("copying")}
     builds = {id: IndexBuild.from_entry(entry) for id, entry in journal.items() if entry.get("indexes")}
@@ -206,6 +209,7 @@ def pending_work(target: Target, *, again: bool = False) -> PendingWork:
         applied=items[:count],
         entries=_entries(target.book, journal, items[:count]),
         items=items[count:],
+        skipped=skipped,
         repeated=frozenset(recorded if again else ()),
         outdated=frozenset(() if count else recorded),
         definitions=definitions,

@@ -17,8 +17,10 @@ from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import named_definitions
 from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera, with_standalone_ids
 from swarmbook.components.sql.schema import Definition, SchemaObject
+from swarmbook.components.sql.sections import up_section
 from swarmbook.components.sql.server import Server, SqlFailed, redact_row_values
-from swarmbook.components.sql.splitting import UnclearSection, UnterminatedStatement, split, up_section
+from swarmbook.components.sql.skipped import TRANSACTION_CONTROL, Skipped
+from swarmbook.components.sql.splitting import UnclearScript, UnterminatedStatement, split
 from swarmbook.components.sql.statements import NAME, Statement, assignments, names_in, substitute
 from swarmbook.components.sql.table_change import TableChange, table_change
 from swarmbook.components.sql.target import Target
@@ -148,7 +150,7 @@ def _script_name(book: Book) -> str:
     return "./" + (path_in_project(file, book.cluster.root) or f"{file.parent.name}/{file.name}")
 
 
-def _statements(book: Book) -> list[Statement]:
+def _statements(book: Book, skipped: Skipped) -> list[Statement]:
     params = book.params
     if bool(params.alter_sql) == bool(params.alter_file):
         raise refusal_error(
@@ -167,11 +169,12 @@ def _statements(book: Book) -> list[Statement]:
         # The last statement needs no delimiter.
         delimiters = [";", *re.findall(r"(?im)^DELIMITER +(\S+)", text)]
         script = text.replace("\r\n", "\n") + "\n" + delimiters[-1]
-        return [statement for statement in up_section(split([script.encode()])) if statement.code]
+        return list(up_section(split([script.encode()]), skipped))
     except (OSError, UnicodeError) as error:
         raise refusal_error(params.alter_file, str(error), "name a readable file in UTF-8") from None
-    except UnclearSection as error:
-        raise refusal_error(params.alter_file or "alter_sql", str(error)) from None
+    except UnclearScript as error:
+        advice = f"{error.remedy}; then repeat the command"
+        raise refusal_error(params.alter_file or "alter_sql", str(error), advice) from None
     except UnterminatedStatement:
         raise refusal_error(params.alter_file or "alter_sql", "a quote or a comment is not closed") from None
 
@@ -192,15 +195,16 @@ def _require_allowed_settings(number: int, statement: Statement) -> None:
             raise refusal_error(f"statement {number}", f"SET {variable} is not supported here; see docs/alter.md")
 
 
-def read_script(target: Target) -> list[ScriptStatement]:
-    """Read the statements that the parameters give."""
+def read_script(target: Target) -> tuple[list[ScriptStatement], Skipped]:
+    """Read the statements that the parameters give. Return those that run, and those that do not."""
+    skipped = Skipped()
     params = target.book.params
     database = default_database(params)
     digest = hashlib.sha256(f"{database} {_script_name(target.book)}".encode())
     released_digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
     preceding: dict[int, Statement] = {}
     items: list[ScriptStatement] = []
-    for number, statement in enumerate(_statements(target.book), 1):
+    for number, statement in enumerate(_statements(target.book, skipped), 1):
         # The code of an INSERT includes only its beginning.
         rest = statement.data[500:].strip() if statement.data.startswith(b"INSERT") else b""
         code = Statement.of(statement.code).data.decode(errors="replace")
@@ -229,13 +233,17 @@ def read_script(target: Target) -> list[ScriptStatement]:
                 )
             )
             preceding = {}
-        elif not statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):
-            # BEGIN and COMMIT are skipped, because each statement is committed separately. Anything else is refused.
+        elif statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):
+            # Each statement is committed separately.
+            skipped.add(TRANSACTION_CONTROL, statement)
+        else:
             opening = " ".join(statement.code.split()[:2])[:40]
             raise refusal_error(f"statement {number}", f"{opening} is not supported here; see docs/alter.md")
     if not items:
         raise refusal_error(params.alter_file or "alter_sql", "there is no statement")
-    return items
+    for statement in preceding.values():
+        skipped.add("session statements after the last change", statement)
+    return items, skipped
 
 
 def fingerprint(definitions: Mapping[SchemaObject, Definition]) -> str:

@@ -87,6 +87,8 @@ def _planned_change(seen: SchemaChange, analysis: Analysis, choice: Choice) -> C
     if item.id in seen.state.repeated:
         risks.append("runs again")
     details = (f"tables of up to {round_up(analysis.size / 1e6):,} MB", basis, *risks)
+    if item.id == seen.state.items[-1].id and (skipped := seen.state.skipped.describe()):
+        details += (f"skipped in the script: {skipped}",)
     # The plan shows only the beginning of the statement, so include the ID, which is a hash of the whole statement.
     return Change(
         "cluster",
@@ -296,7 +298,7 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
         for item in seen.state.items:
             checks.append(equal("cluster", f"statement {item.number}", "applied", "not applied"))
         checks.append(equal("cluster", "unfinished copies", 0, len(seen.state.unfinished_copies)))
-        return [*checks, *seen.comparison]
+        return [*checks, *seen.state.skipped.notes(), *seen.comparison]
 
 
 change = ChangeSchema()

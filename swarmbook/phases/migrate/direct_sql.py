@@ -6,14 +6,16 @@ The patterns here only skip or refuse statements. The rehearsal finds out what t
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from swarmbook.components.sql.rewrite import ID_VARIABLES
+from swarmbook.components.sql.skipped import TRANSACTION_CONTROL, Skipped, hides_a_statement
 from swarmbook.components.sql.statements import STRING, TABLE, Statement, assignments, substitute
 from swarmbook.phases.migrate.load import LoadStatement
 
+#: Replaces a skipped statement that ends a transaction. The comment tells it apart from a COMMIT of the file.
+IMPLICIT_COMMIT = "COMMIT /* implicit */"
 #: One transaction per table can exceed Galera's limit.
 _TRANSACTIONS = r"START TRANSACTION|BEGIN( WORK)?$|COMMIT|SET (\w+ )?TRANSACTION\b"
 #: Percona Server's dumps end with these statements, which only concern RocksDB.
@@ -30,6 +32,10 @@ _MAX_REHEARSED_BYTES = 1 << 12
 
 def _is_skipped(statement: Statement) -> bool:
     return bool(statement.match(_TRANSACTIONS) or _PERCONA_TRAILER.match(statement.data))
+
+
+def _sets_autocommit(statement: Statement) -> bool:
+    return bool(statement.match(_SET)) and "autocommit" in dict(assignments(statement))
 
 
 def _is_supported(statement: Statement) -> bool:
@@ -67,24 +73,33 @@ class Outline:
     Args:
         statements: The statements, with only one example of each kind of row change or query.
         unsupported: Describes the first statement that only the stock client can run; empty if there is none.
-        skipped: The number of statements that only the stock client runs, by kind.
+        skipped: The statements that only the stock client runs.
     """
 
     statements: list[LoadStatement] = field(default_factory=list)
     unsupported: str = ""
-    skipped: Counter[str] = field(default_factory=Counter)
+    skipped: Skipped = field(default_factory=Skipped)
     _shapes: set[tuple[str, str]] = field(default_factory=set)
 
     def add(self, entry: LoadStatement) -> None:
         """Add the next statement of the file."""
         statement = entry.statement
-        if _is_skipped(statement):
-            self.skipped["statements that control transactions"] += 1
-        elif not _is_supported(statement):
+        is_skipped = _is_skipped(statement)
+        if is_skipped or _sets_autocommit(statement):
+            self._note_skipped(entry)
+        if is_skipped:
+            return
+        if not _is_supported(statement):
             keyword = re.findall(r"\w*", statement.code)[0][:30]
             self.unsupported = self.unsupported or f"{entry.label} begins with {keyword!r}"
         elif example := self._example(entry):
             self.statements += direct_statements([example])
+
+    def _note_skipped(self, entry: LoadStatement) -> None:
+        if hides_a_statement(entry.statement):
+            self.unsupported = self.unsupported or f"{entry.label} seems to begin two statements without a delimiter"
+        elif entry.statement.text != IMPLICIT_COMMIT:
+            self.skipped.add(TRANSACTION_CONTROL, entry.statement)
 
     def _example(self, entry: LoadStatement) -> LoadStatement | None:
         statement = entry.statement

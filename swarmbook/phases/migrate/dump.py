@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 
 from swarmbook.components.sql.schema import SchemaObject
-from swarmbook.components.sql.splitting import DOUBLE_BYTES, UnclearSection, UnterminatedStatement, split, up_section
+from swarmbook.components.sql.sections import up_section
+from swarmbook.components.sql.skipped import AFTER_EXIT, Skipped, hides_a_statement
+from swarmbook.components.sql.splitting import DOUBLE_BYTES, UnclearScript, UnterminatedStatement, split
 from swarmbook.components.sql.statements import (
     COMMENT,
     IF_EXISTS,
@@ -25,11 +26,12 @@ from swarmbook.components.sql.statements import (
     assignments,
     database_and_table,
     names_in,
+    qualified_names,
     quote,
     substitute,
     top_level_matches,
 )
-from swarmbook.phases.migrate.direct_sql import Outline
+from swarmbook.phases.migrate.direct_sql import IMPLICIT_COMMIT, Outline
 from swarmbook.phases.migrate.dump_file import Origin, header_database, invalid_dump_error, origin_of, read_chunks
 from swarmbook.phases.migrate.load import EXPORT_SETTINGS, NOT_ENFORCED, SERVER_COLLATION, LoadStatement
 
@@ -46,6 +48,7 @@ _SKIPPED_VARIABLES = re.compile(
     r"global|sql_log_bin|wsrep_\w+|(default_)?storage_engine|innodb_strict_mode|max_statement_time|unique_checks"
     r"|system_versioning_alter_history"
 )
+_CHANGES_DATA = r"(INSERT|REPLACE|UPDATE|DELETE|CREATE|ALTER|DROP|RENAME|CALL)\b"
 _COMPACT_SETTINGS = "SET time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO'"
 _DATABASE_STATEMENT = (
     rf"(?P<verb>CREATE|ALTER|DROP) (?:OR REPLACE )?(?:DATABASE|SCHEMA) {IF_EXISTS}"
@@ -81,7 +84,7 @@ class DumpContents:
         databases: The databases that it needs.
         created_databases: The databases for which it has a CREATE DATABASE statement.
         implicit_charsets: By database, the UTF-8 character sets for which an export's tables name no collation.
-        skipped: The number of skipped statements, by kind.
+        skipped: The statements that do not run.
         double_byte_charset: A character set such as sjis, in which a part of a character can look like a quote.
         defines_emoji: The definition of a table or a view contains an emoji.
     """
@@ -98,7 +101,7 @@ class DumpContents:
     databases: set[str] = field(default_factory=set)
     created_databases: set[str] = field(default_factory=set)
     implicit_charsets: dict[str, set[str]] = field(default_factory=dict)
-    skipped: Counter[str] = field(default_factory=Counter)
+    skipped: Skipped = field(default_factory=Skipped)
     double_byte_charset: str = ""
     defines_emoji: bool = False
     outline: Outline = field(default_factory=Outline)
@@ -152,10 +155,10 @@ class _Selection:
             # The mariadb client also converts the line ends within a script's strings.
             statement = statement.with_text(statement.text.replace("\r\n", "\n"))
         if keywords := statement.match(_SKIPPED_WITH_COMMIT):
-            self.contents.skipped[" ".join(keywords[0].upper().split())] += 1
-            return statement.with_text("COMMIT")
+            self._skip(" ".join(keywords[0].upper().split()), statement)
+            return statement.with_text(IMPLICIT_COMMIT)
         if statement.match(_WITHOUT_EFFECT):
-            self.contents.skipped["statements without an effect on the data"] += 1
+            self._skip("statements without an effect on the data", statement)
             return None
         if use := statement.match(rf"USE ({NAME})$"):
             (self.database,) = names_in(use[1])
@@ -171,9 +174,9 @@ class _Selection:
         if parts := statement.stored_object:
             return self._stored_object(statement, parts)
         if self.database in SYSTEM_DATABASES:
-            if not self.contents.origin.exported:
+            if not self.contents.origin.exported or _may_change_user_data(statement):
                 raise _Unsupported(f"runs in the system database {self.database}")
-            return self._skip_system_statement()
+            return self._skip_system_statement(self.database, statement)
         if parts := statement.match(rf"CREATE (?:OR REPLACE )?TEMPORARY TABLE {IF_EXISTS}({TABLE})"):
             self._temporary_tables.add(SchemaObject(*database_and_table(parts[1], self.database)))
         # With --compatible=ansi, mariadb-dump writes double quotes here, even if the routine's SQL mode rejects them.
@@ -181,8 +184,19 @@ class _Selection:
             return statement.with_text(f"{drop[1]} {quote(*names_in(drop[2]))}")
         return statement
 
-    def _skip_system_statement(self) -> Statement | None:
-        self.contents.skipped["statements on a system database"] += 1
+    def _skip(self, kind: str, statement: Statement) -> None:
+        """Record a skipped statement. No server parses it, so no server would report a missing delimiter."""
+        if not statement.stored_object and hides_a_statement(statement):
+            raise _Unsupported("begins a skipped statement, which seems to run into the next one; add the delimiter")
+        self.contents.skipped.add(kind, statement)
+
+    def _skip_system_statement(self, database: str, statement: Statement) -> Statement | None:
+        kind = f"statements on the system database {database}"
+        if self.contents.origin.exported:
+            # A program omits no delimiter, and its rows for the help tables are full of SQL.
+            self.contents.skipped.add(kind, statement)
+        else:
+            self._skip(kind, statement)
         return None
 
     def _require_database(self, name: str) -> None:
@@ -194,7 +208,7 @@ class _Selection:
         kept = []
         for variable, text in settings:
             if _SKIPPED_VARIABLES.fullmatch(variable):
-                self.contents.skipped[f"SET {variable.upper()}"] += 1
+                self._skip(f"SET {variable.upper()}", statement)
                 continue
             kept.append(text)
             if variable in ("names", "charset", "character", "character_set_client"):
@@ -212,19 +226,21 @@ class _Selection:
             # A dump without USE still names its original database around old triggers and routines.
             name = self.database
         if name in SYSTEM_DATABASES:
-            return self._skip_system_statement()
-        if verb == "DROP" and any(item.database == name for item in self.contents.created):
+            return self._skip_system_statement(name, statement)
+        drops = bool(statement.match("DROP|CREATE OR REPLACE"))
+        if drops and any(item.database == name for item in self.contents.created):
             self._dropped_databases.add(name)
         if name in self._dropped_databases:
             return statement
-        if statement.match("DROP|CREATE OR REPLACE"):
+        if drops:
             self._reset_databases.add(name)
-        if verb == "DROP":
             self.contents.created_databases.discard(name)
-            self.contents.skipped["DROP DATABASE"] += 1
+            self._skip("DROP DATABASE", statement)
+        if verb == "DROP":
             return None
         if verb == "CREATE":
             if name in self.contents.created_databases:
+                self._skip("repeated CREATE DATABASE", statement)
                 return None
             self.contents.created_databases.add(name)
         self._require_database(name)
@@ -234,8 +250,10 @@ class _Selection:
     def _table_statement(self, statement: Statement, parts: re.Match[str]) -> Statement | None:
         contents = self.contents
         tables = [SchemaObject(*database_and_table(name, self.database)) for name in re.findall(TABLE, parts["tables"])]
-        if any(table.database in SYSTEM_DATABASES for table in tables):
-            return self._skip_system_statement()
+        if system_tables := [table for table in tables if table.database in SYSTEM_DATABASES]:
+            if system_tables != tables:
+                raise _Unsupported(f"changes both the system table {system_tables[0]} and other tables")
+            return self._skip_system_statement(tables[0].database, statement)
         if not contents.has_use and self.dumped_database != contents.origin.database:
             raise _Unsupported("is from a dump of another database, and no USE statement separates the two")
         tables = [table for table in tables if table not in self._temporary_tables]
@@ -280,7 +298,7 @@ class _Selection:
     def _stored_object(self, statement: Statement, parts: re.Match[str]) -> Statement | None:
         database, name = database_and_table(parts["name"], self.database)
         if database in SYSTEM_DATABASES:
-            return self._skip_system_statement()
+            return self._skip_system_statement(database, statement)
         self._require_database(database)
         kind = " ".join(parts["kind"].upper().split())
         if statement.match("CREATE"):
@@ -290,6 +308,14 @@ class _Selection:
         elif charsets := self.contents.implicit_charsets.get(database):
             return _with_traditional_collations(statement, charsets)
         return statement
+
+
+def _may_change_user_data(statement: Statement) -> bool:
+    """Recognize a statement that was appended to a dump whose last database is a system database."""
+    if not statement.match(_CHANGES_DATA):
+        return False
+    qualifiers = {name.qualifier for name in qualified_names(statement.text)}
+    return any(name and not name.isdigit() and name not in SYSTEM_DATABASES for name in qualifiers)
 
 
 def _charset_of(match: re.Match[str]) -> str:
@@ -317,17 +343,15 @@ def _session_settings(origin: Origin) -> Iterator[LoadStatement]:
 
 def _statements(file: Path, contents: DumpContents) -> Iterator[Statement]:
     """Yield the statements that the file's own sections leave to run."""
-
-    def count_skipped(statement: Statement) -> None:
-        contents.skipped["statements of a down section"] += bool(statement.code)
-
     is_export = contents.origin.exported
     statements = split(_chunks(file, contents), needs_last_delimiter=is_export)
-    for statement in up_section(_require_trailer(statements) if is_export else statements, count_skipped):
+    for statement in up_section(_require_trailer(statements) if is_export else statements, contents.skipped):
         if statement.match(r"(EXIT|QUIT|\\q)$"):
             # The digest needs the rest of the file.
-            contents.skipped["statements after EXIT"] += sum(bool(later.code) for later in statements)
-        elif statement.code:
+            for later in statements:
+                if later.code:
+                    contents.skipped.add(AFTER_EXIT, later, extends_range=True)
+        else:
             yield statement
 
 
@@ -348,11 +372,11 @@ def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[Loa
                 contents.longest_statement = max(contents.longest_statement, len(selected.data))
                 yield LoadStatement(selection.database, selected, label)
         if selection.needs_no_commit:
-            yield LoadStatement("", Statement.of("COMMIT"))
+            yield LoadStatement("", Statement.of(IMPLICIT_COMMIT))
     except _Unsupported as error:
         raise invalid_dump_error(file, f"{label} {error}", EDIT_FILE) from None
-    except UnclearSection as error:
-        raise invalid_dump_error(file, str(error), EDIT_FILE) from None
+    except UnclearScript as error:
+        raise invalid_dump_error(file, str(error), f"{error.remedy}; then repeat the command") from None
     except UnterminatedStatement:
         problem = f"it ends after {contents.size:,} bytes, in the middle of a statement"
         raise invalid_dump_error(file, problem) from None

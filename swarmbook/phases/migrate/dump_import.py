@@ -278,7 +278,8 @@ class ImportDump(Step[_ImportState | None, Params]):
         if seen.loaded:
             compared = len(seen.loaded.staged.tables) if seen.loaded.staged else 0
             checks.append(Check("cluster", "tables whose rows were compared", "-", str(compared), ok=True))
-        return checks
+        skipped = seen.loaded.skipped if seen.loaded else seen.contents.skipped
+        return [*checks, *skipped.notes()]
 
 
 import_dump = ImportDump()

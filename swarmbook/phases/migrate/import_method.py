@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.sql.schema import KINDS, definitions_of
+from swarmbook.components.sql.skipped import Skipped
 from swarmbook.components.sql.target import Target, required_space
 from swarmbook.phases.migrate.direct_sql import direct_statements
 from swarmbook.phases.migrate.dump_file import invalid_dump_error
@@ -34,14 +34,14 @@ class ImportMethod:
 
     Args:
         databases: The databases that the import needs or changes.
-        skipped: The number of statements that do not run, by kind.
+        skipped: The statements that do not run.
         staged: What the stock client makes of the file; None for a direct load.
         direct_reason: Why the file is loaded directly.
     """
 
     rehearsal: Rehearsal
     databases: Sequence[str]
-    skipped: Counter[str]
+    skipped: Skipped
     staged: StagedResult | None = None
     direct_reason: str = ""
 
@@ -64,7 +64,7 @@ def _staged_method(target: Target, file: ImportFile) -> ImportMethod:
                 raise
             # A server accepts some definitions only in the order or the form in which the file has them.
             raise NeedsDirectLoad(f"its result cannot be created again: {error.seen or error}") from None
-    return ImportMethod(rehearsal, staged.result.databases, +file.contents.skipped, staged=staged.result)
+    return ImportMethod(rehearsal, staged.result.databases, file.contents.skipped, staged=staged.result)
 
 
 def _direct_method(target: Target, file: ImportFile, reason: str) -> ImportMethod:
@@ -78,7 +78,7 @@ def _direct_method(target: Target, file: ImportFile, reason: str) -> ImportMetho
     target.require_capacity(contents.size)
     rehearsal = rehearse(target, [*file.settings, *contents.outline.statements], contents.databases, file.dropped)
     databases = contents.databases | {item.database for item in (*rehearsal.overwritten, *rehearsal.created)}
-    skipped = contents.skipped + contents.outline.skipped
+    skipped = Skipped(contents.skipped.parts | contents.outline.skipped.parts)
     return ImportMethod(rehearsal, sorted(databases), skipped, direct_reason=reason)
 
 
@@ -105,8 +105,8 @@ def describe_import(method: ImportMethod) -> str:
         parts.append("unless they are disabled, these events start to run")
     if rehearsal.written:
         parts.append(f"rows for: {', '.join(map(str, rehearsal.written))}")
-    if method.skipped:
-        parts.append("skipped: " + ", ".join(f"{kind} ({count})" for kind, count in sorted(method.skipped.items())))
+    if skipped := method.skipped.describe():
+        parts.append(f"skipped: {skipped}")
     parts.append("all rows are compared" if method.staged else f"rows are not compared, because {method.direct_reason}")
     return "; ".join(parts)
 

@@ -11,6 +11,7 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.components.sql.replacements import record_replacement
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.model.change import Word
+from swarmbook.phases.alter import step
 from swarmbook.phases.alter.trial import _measure
 
 from .alter_bench import bench, servers  # noqa: F401
@@ -211,3 +212,13 @@ def test_a_trial_keeps_the_session_between_statements(bench, script):
         session.rows("USE app")
         assert not _measure(server, session, bench.seen.state, "").error
     assert bench.sql(RESULT) == stock_result(bench, script)
+
+
+def test_the_plan_and_the_result_name_every_skipped_part(bench):
+    script = "BEGIN;\nCREATE TABLE t (id INT PRIMARY KEY);\nDO 1;\n-- migrate:down\nDROP TABLE t;"
+    (change,) = bench.alter(script)
+    assert "t" in bench.sql("SHOW TABLES").split()
+    skipped = bench.seen.state.skipped
+    assert [part.lines for part in skipped.parts.values()] == [[(5, 5)], [(1, 1)], [(3, 3)]]
+    assert skipped.describe() in change.details[-1]
+    assert set(skipped.notes()) <= set(step.change.verify(bench.book.params, bench.seen))

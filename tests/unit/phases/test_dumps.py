@@ -4,8 +4,10 @@ import bz2
 import gzip
 import io
 import lzma
+import re
 import subprocess
 import zipfile
+from unittest.mock import Mock
 
 import pytest
 import zstandard
@@ -17,10 +19,12 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.sql.rewrite import rewrite_for_galera
 from swarmbook.components.sql.schema import SchemaObject
-from swarmbook.components.sql.splitting import split, up_section
+from swarmbook.components.sql.splitting import split
 from swarmbook.components.sql.statements import Statement
 from swarmbook.phases.migrate.direct_sql import direct_statements
 from swarmbook.phases.migrate.dump import DumpContents, read_dump, scan_dump
+from swarmbook.phases.migrate.dump_import import _ImportState, import_dump
+from swarmbook.phases.migrate.import_method import ImportMethod
 from swarmbook.testing.errors import raises
 
 DUMP = b"""/*M!999999\\- enable the sandbox mode */
@@ -60,6 +64,10 @@ def new_definer(database, old):
     return f"new {old}"
 
 
+def skipped_lines(skipped):
+    return sorted(lines for part in skipped.parts.values() for lines in part.lines)
+
+
 FORMATS = [bytes, gzip.compress, bz2.compress, lzma.compress, zstandard.compress, with_skippable_frame, zipped]
 
 
@@ -72,7 +80,8 @@ def test_only_the_statements_for_user_tables_are_run(tmp_path, encode):
     assert run == [(10, "CREATE"), (11, "COMMIT"), (12, "set"), (13, "INSERT"), (16, "COMMIT"), (18, "CREATE")]
     direct = [(entry.database, entry.statement.code.split()[0]) for entry in direct_statements(statements)]
     assert direct == [("", "SET"), ("shop", "CREATE"), ("shop", "INSERT"), ("shop", "CREATE")]
-    assert contents.skipped.total() == 7
+    assert skipped_lines(contents.skipped) == [(3, 3), (4, 5), (7, 7), (8, 8), (11, 11), (15, 15), (16, 16)]
+    assert skipped_lines(scan_dump(file, "app").outline.skipped) == [(12, 12)]
     assert contents.changed == {SchemaObject("shop", "t")}
     assert contents.created == {SchemaObject("shop", "t"), SchemaObject("shop", "x", "TRIGGER")}
 
@@ -157,22 +166,79 @@ def test_the_session_decides_where_a_string_ends(setting, literal):
     assert [statement.data for statement in split([b";".join(script) + b";"])] == [*script, b""]
 
 
+def scan(tmp_path, script):
+    (file := tmp_path / "script").write_text(script)
+    return scan_dump(file, "app")
+
+
 @pytest.mark.parametrize(
-    ("script", "expected"),
+    "script",
     [
-        ("-- migrate:up transaction:false\nA;\n-- migrate:down\nB;", "A"),
-        ("-- +goose Up\r\nA;\r\n-- +goose Down\r\nB; C;", "A"),
-        ("-- +migrate Down\nA;\n-- +migrate Up\nB;", "B"),
-        ("A;\n-- //@UNDO\nB;", "A"),
-        ("# --- !Ups\nA;\n# --- !Downs\nB;", "A"),
-        ("-- Up\nA;\n-- Down\nB;", "A"),
-        ("-- Up: add an index\nA;\n-- === Down (rollback) ===\nB;", "A"),
-        ("A;\n-- down payments\nB;\n-- ROLLBACK;\nC;", "ABC"),
-        ("'\n-- migrate:down\n'; B;", "'\n-- migrate:down\n'B"),
+        "FLUSH PRIVILEGES\nINSERT INTO t VALUES (1);",
+        "GRANT ALL ON app.* TO 'u'@'%'\nCREATE TABLE u (n INT);",
+        "UNLOCK TABLES\\g SELECT f();",
+        "DESCRIBE `t`\nUPDATE `t` SET n = 1;",
+        "SHOW TABLES -- check\nDELETE FROM t;",
+        "SET unique_checks = 0\nINSERT INTO t VALUES (1);",
+        "DROP DATABASE IF EXISTS shop\nCREATE DATABASE shop;",
+        "DELETE FROM mysql.db\nCALL fill();",
+        "DROP TABLE mysql.old, t;",
+        "DELIMITER // INSERT INTO t VALUES (1) //\n",
     ],
 )
-def test_only_the_up_section_is_run(script, expected):
-    assert "".join(statement.text for statement in up_section(split([script.encode()]))) == expected
+def test_a_statement_is_not_skipped_together_with_another(tmp_path, script):
+    with raises(Code.DUMP_INVALID, "line 2 "):
+        scan(tmp_path, f"CREATE TABLE t (n INT);\n{script}")
+
+
+@pytest.mark.parametrize("first", ["COMMIT", "START TRANSACTION", "SET autocommit = 0"])
+def test_a_direct_load_does_not_skip_a_statement_that_follows_without_a_delimiter(tmp_path, first):
+    assert not scan(tmp_path, f"{first};\nDELETE FROM t;").outline.unsupported
+    assert scan(tmp_path, f"{first}\nDELETE FROM t;").outline.unsupported
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "GRANT SELECT, INSERT,\nUPDATE, CREATE VIEW, ALTER ROUTINE, DROP,\nCREATE VIEW ON app.* TO u",
+        "CREATE USER u IDENTIFIED BY 'DELETE FROM t'",
+        f"INSERT INTO mysql.help_topic VALUES ('{'DELETE FROM t ' * 50}')",
+        "SHOW CREATE TABLE t",
+        "DESCRIBE DELETE FROM t",
+        "DROP TABLE mysql.a, mysql.b",
+        "CREATE OR REPLACE TABLE mysql.a (n INT)",
+        "CREATE PROCEDURE sys.p() DELETE FROM t",
+        "CREATE OR REPLACE DATABASE shop",
+        "CREATE DATABASE IF NOT EXISTS app",
+    ],
+)
+def test_a_skipped_statement_is_recorded_with_its_lines(tmp_path, statement):
+    contents = scan(tmp_path, f"CREATE DATABASE app; CREATE TABLE t (n INT);\n{statement};")
+    assert skipped_lines(contents.skipped) == [(2, 2 + statement.count("\n"))]
+
+
+def test_a_change_after_the_system_database_of_a_dump_is_refused(tmp_path):
+    dump = DUMP.decode(errors="replace") + "USE mysql;\nDROP FUNCTION IF EXISTS f;\n"
+    assert (22, 22) in skipped_lines(scan(tmp_path, dump).skipped)
+    with raises(Code.DUMP_INVALID, "line 23 "):
+        scan(tmp_path, f"{dump}UPDATE shop.t SET a = 1;")
+
+
+def test_a_database_that_the_file_has_filled_is_really_replaced(tmp_path):
+    (file := tmp_path / "script").write_text("CREATE OR REPLACE DATABASE app; CREATE TABLE t (n INT);\n" * 2)
+    run = [entry.statement.code.split()[:2] for entry in read_dump(file, "app", DumpContents())]
+    assert run == [["ALTER", "DATABASE"], ["CREATE", "TABLE"], ["CREATE", "OR"], ["CREATE", "TABLE"]]
+
+
+@pytest.mark.parametrize("is_repeated", [False, True])
+@pytest.mark.parametrize("end", ["-- migrate:down", "EXIT;"])
+def test_the_result_of_an_import_has_a_note_on_each_skipped_part(tmp_path, end, is_repeated):
+    contents = scan(tmp_path, f"CREATE TABLE t (n INT);\nGRANT ALL ON t TO u;\n{end}\nDO 1;\n\nDROP TABLE t;")
+    method = ImportMethod(Mock(), ["app"], contents.skipped)
+    state = _ImportState(tmp_path, "app", contents, id="", loaded=None if is_repeated else method)
+    notes = [check for check in import_dump.verify(Mock(), state) if check.name.startswith("skipped")]
+    assert {note.result for note in notes} == {"note"}
+    assert [re.findall(r"\d+", note.displayed()[2]) for note in notes] == [["1", "2"], ["2", "4", "6"]]
 
 
 def test_a_folder_with_rows_outside_its_sql_files_gets_no_command_to_join_them(tmp_path):
