@@ -9,24 +9,16 @@ T = TypeVar("T")
 
 
 class Extension(Generic[T]):
-    """A value of type ``T`` that a core module declares, and that ``swarmbook/_extensions.py`` provides.
+    """A value of type ``T`` that a core module declares, and that the cluster's code defines.
 
     Args:
-        provider: The name of the function in that file that calls :meth:`provide`.
+        name: The value's location, as ``MODULE:ATTRIBUTE``.
     """
 
-    def __init__(self, provider: str) -> None:
-        self._provider = provider
-        self._value: T | None = None
-
-    def provide(self, value: T) -> None:
-        """Set the implementation."""
-        self._value = value
+    def __init__(self, name: str) -> None:
+        self._name = name
 
     def load(self) -> T:
-        """Return the implementation, importing it on first use."""
-        if self._value is None:
-            call_provider = pkgutil.resolve_name(f"swarmbook._extensions:{self._provider}")
-            call_provider()
-        assert self._value is not None
-        return self._value
+        """Return the value. It is imported only now, so that a command imports only the code that it needs."""
+        value: T = pkgutil.resolve_name(self._name)
+        return value

@@ -60,7 +60,7 @@ class Services(Protocol):
 
 
 #: Creates a book's services, given a timeout in seconds.
-SERVICES: Extension[Callable[[Book, float], Services]] = Extension("provide_services")
+SERVICES: Extension[Callable[[Book, float], Services]] = Extension("swarmbook.components.services:ClusterServices")
 
 
 class Book:

@@ -54,7 +54,7 @@ class StepListener(Protocol):
 
 
 #: Called when a step returns its result or raises a SwarmbookError.
-AFTER_STEP: Extension[StepListener] = Extension("provide_after_step")
+AFTER_STEP: Extension[StepListener] = Extension("swarmbook.components.billing:report_machine_costs")
 
 
 class Step(ABC, Generic[Seen, Wanted]):

@@ -17,7 +17,7 @@ from swarmbook.model.registry import PHASES
 from swarmbook.model.released_steps import FUNCTION_ALIASES
 
 #: The names of the credentials that can be rotated.
-ROTATION_NAMES: Extension[Iterable[str]] = Extension("provide_rotation_names")
+ROTATION_NAMES: Extension[Iterable[str]] = Extension("swarmbook.model.phases:ROTATIONS")
 
 _RECORD_FILES = (
     "ledger.jsonl",

@@ -104,7 +104,7 @@ class Phase:
 
 
 #: The table behind :data:`PHASES`.
-PHASE_TABLE: Extension[Mapping[str, Phase]] = Extension("provide_phase_table")
+PHASE_TABLE: Extension[Mapping[str, Phase]] = Extension("swarmbook.model.phases:PHASES")
 
 
 class _RegisteredPhases(Mapping[str, Phase]):

@@ -43,10 +43,14 @@ from swarmbook.params.user_notebooks import (
 )
 
 #: Finds contradictions between the parameters, skipping the named ones.
-CROSS_CHECKS: Extension[Callable[[Params, set[str]], Iterable[Mistake]]] = Extension("provide_cross_checks")
+CROSS_CHECKS: Extension[Callable[[Params, set[str]], Iterable[Mistake]]] = Extension(
+    "swarmbook.params.checks:cross_checks"
+)
 
 #: Converts each accepted form of `mariadb_settings` to a list.
-SETTING_ENTRIES: Extension[Callable[[object], object]] = Extension("provide_setting_entries")
+SETTING_ENTRIES: Extension[Callable[[object], object]] = Extension(
+    "swarmbook.params.server_settings:to_setting_entries"
+)
 
 _PER_RUN_PARAMETERS = {"confirm", "recover_member", "rotate", "rotate_users", "without"}
 

@@ -23,7 +23,7 @@ from swarmbook.record.reader import read_record
 from swarmbook.record.runs import previous_run
 
 #: Draws the run's nodes and their components.
-TOPOLOGY: Extension[Callable[[Record], Markup]] = Extension("provide_topology")
+TOPOLOGY: Extension[Callable[[Record], Markup]] = Extension("swarmbook.components.topology:topology")
 
 
 def report_html(record: Record, *, before: Record | None = None, signature: str = "") -> str:

@@ -67,7 +67,7 @@ class ExampleAdapter(Protocol):
 
 
 #: Makes the commands in a recorded notebook fit the cluster of the run.
-ADAPT_EXAMPLES: Extension[ExampleAdapter] = Extension("provide_adapt_examples")
+ADAPT_EXAMPLES: Extension[ExampleAdapter] = Extension("swarmbook.params.names:adapt_examples")
 
 #: Login errors stop a run even with ``continue_on_failure``. Later notebooks could not log in either, and sshd
 #: penalizes repeated attempts (PerSourcePenalties).

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pkgutil
+import re
 import sys
 from pathlib import Path
 
@@ -21,7 +23,6 @@ PUBLIC = {
     "__init__.py",
     "notebook.py",
     "__main__.py",
-    "_extensions.py",
     "_released.py",
 }
 
@@ -33,6 +34,13 @@ def _contracts(root: Path) -> dict[str, dict[str, object]]:
 
 def test_imports_satisfy_the_layer_rules_in_pyproject_toml(root: Path, monkeypatch: object) -> None:
     assert importlinter.lint_imports(config_filename=str(root / "pyproject.toml"), no_cache=True) == 0
+
+
+def test_every_extension_point_names_a_value_that_exists(root: Path) -> None:
+    source = "".join(path.read_text() for path in (root / "swarmbook").rglob("*.py"))
+    names = re.findall(r'= Extension\(\s*"(.*)"', source)
+    assert names
+    assert all(map(pkgutil.resolve_name, names))
 
 
 def test_every_folder_is_a_layer_and_only_public_modules_are_at_the_top_level(root: Path) -> None:
