@@ -11,6 +11,7 @@ from pathlib import Path
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.drift import Digest
 from swarmbook.agent.schema_files import DATABASE_FILE, EVENTS_FILE, ROUTINES_FILE, SchemaFiles
+from swarmbook.agent.system_databases import SERVER_DATABASES, sql_list
 
 #: The digests must not depend on mariadb_settings. A locked table is read again in the next round.
 _SESSION_SETTINGS = (
@@ -19,9 +20,9 @@ _SESSION_SETTINGS = (
 )
 #: Timestamps, and an event's status and originator, differ between healthy members.
 _PROGRAM_QUERIES = {
-    ROUTINES_FILE: "SELECT CONCAT(LOWER(type), ' ', db, '.', name), sql_data_access, is_deterministic, security_type, "
+    ROUTINES_FILE: "SELECT CONCAT(LOWER(type), ' ', db, '.', name), sql_data_access, is_deterministic, security_type, "  # noqa: S608
     "MD5(param_list), MD5(returns), MD5(body), definer, sql_mode, comment, db_collation FROM mysql.proc "
-    "WHERE db NOT IN ('mysql', 'sys');",
+    f"WHERE db NOT IN {sql_list(SERVER_DATABASES)};",
     EVENTS_FILE: "SELECT CONCAT('event ', db, '.', name), MD5(body), definer, execute_at, interval_value, "
     "interval_field, starts, ends, on_completion, sql_mode, time_zone FROM mysql.event WHERE db <> 'mysql';",
 }

@@ -9,13 +9,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from swarmbook.agent.system_databases import SERVER_DATABASES
+
 #: The server keeps all routines in one table, and flushes it after each change.
 ROUTINES_FILE = "mysql/proc.MAD"
 #: It does not flush the table of events, so only Aria's log shows that an event may have changed.
 EVENTS_FILE = "mysql/event.MAD"
 _ARIA_LOGS = "aria_log.*"
 DATABASE_FILE = "db.opt"
-_SYSTEM_FOLDERS = ("mysql", "performance_schema", "sys", "lost+found")
+_SYSTEM_FOLDERS = (*SERVER_DATABASES, "lost+found")
 #: A file that changed this recently could change again without getting a new timestamp.
 _TIMESTAMP_RESOLUTION_NS = 50_000_000
 

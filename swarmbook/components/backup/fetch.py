@@ -68,10 +68,6 @@ def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
         )
 
 
-#: Limits the address space that a temporary server reserves. The default is 8 TiB, which some hosts refuse.
-SMALL_ADDRESS_SPACE = "--loose-innodb-buffer-pool-size-max=128M"
-
-
 def container_command(
     name: str, folder: str, image: str, program: str, options: Sequence[str], *, detach: bool = False, pipe: str = ""
 ) -> Script:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from swarmbook.components.backup.fetch import MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
+from swarmbook.components.backup.fetch import MOUNT_POINT, container_command
+from swarmbook.components.backup.server_options import DATADIR_SERVER_OPTIONS
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
@@ -21,9 +22,9 @@ def last_transaction_command(params: Params, name: str, folder: str, image: str,
     """
     options = [
         f"--datadir={MOUNT_POINT}", "--tmpdir=/tmp", "--pid-file=/tmp/recover.pid", "--socket=/tmp/recover.sock",
-        "--skip-networking", "--innodb-buffer-pool-size=128M",
+        *DATADIR_SERVER_OPTIONS,
         "--binlog-format=ROW", "--wsrep-on=ON", "--wsrep-provider=/usr/lib/galera/libgalera_smm.so",
-        "--wsrep-cluster-address=gcomm://", "--wsrep-gtid-mode=ON", "--wsrep-recover", SMALL_ADDRESS_SPACE,
+        "--wsrep-cluster-address=gcomm://", "--wsrep-gtid-mode=ON", "--wsrep-recover",
     ]  # fmt: skip
     return sh(
         "@!{run} 2>&1 </dev/null | sed -n 's/.*WSREP: Recovered position: *//p' | tail -n 1",

@@ -16,6 +16,7 @@ from swarmbook.components.backup.applier import RELAY_INDEX, RELAY_LOG, applier_
 from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT, Reader, prepare_command, required_space
 from swarmbook.components.backup.relay_log import RelayLog
 from swarmbook.components.backup.sample_digests import Sample, restored_sample_probe
+from swarmbook.components.backup.server_options import RESTORED_SERVER_OPTIONS
 from swarmbook.components.backup.table_checks import TableReport, table_report_probe
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
@@ -25,10 +26,7 @@ T = TypeVar("T")
 
 #: The fraction of the disk that must stay free. The DiskFilling alert fires when 10% is left.
 _MIN_FREE_FRACTION = 0.15
-_SERVER_OPTIONS = (
-    "--skip-networking", "--wsrep-on=OFF", "--event-scheduler=OFF", "--max-statement-time=0",
-    "--plugin-load-add=auth_ed25519", "--innodb-buffer-pool-size=128M", "--loose-innodb-buffer-pool-size-max=128M",
-)  # fmt: skip
+_SERVER_OPTIONS = (*RESTORED_SERVER_OPTIONS, "--plugin-load-add=auth_ed25519")
 
 
 class RestoreFailed(Exception):

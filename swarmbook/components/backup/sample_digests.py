@@ -11,11 +11,11 @@ import secrets
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.errors import WorldError
 from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.components.galera.digest_sql import (
     DDL_COUNT,
-    IS_USER_SCHEMA,
     QUOTED_IDENTIFIER,
     QUOTED_TABLE,
     ROWS_DIGEST,
@@ -41,7 +41,7 @@ _DIGESTS_SQL = f"""BEGIN NOT ATOMIC
   DECLARE deadline DATETIME DEFAULT SYSDATE() + INTERVAL {{seconds}} SECOND;
   DECLARE CONTINUE HANDLER FOR 1969 DO 0;
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
-            WHERE ENGINE = 'InnoDB' AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND {IS_USER_SCHEMA.format("TABLE_SCHEMA")}
+            WHERE ENGINE = 'InnoDB' AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND {holds_data_sql("TABLE_SCHEMA")}
             ORDER BY MD5(CONCAT('{{seed}}', TABLE_SCHEMA, '.', TABLE_NAME)) LIMIT {MAX_TABLES}) DO
     IF SYSDATE() < deadline THEN
       {ROWS_DIGEST};

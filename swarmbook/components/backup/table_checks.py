@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from swarmbook.agent.system_databases import REPORTING_DATABASES, sql_list
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
 
@@ -14,7 +15,7 @@ _FAILURE_MARKER = "failed"
 #: Generates a ``CHECK TABLE`` or ``CHECKSUM TABLE`` statement for each table.
 _PER_TABLE_SQL = (
     "SELECT CONCAT('{verb} TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'), '`;') FROM information_schema.tables "
-    "WHERE table_type NOT IN ({skipped}) AND table_schema NOT IN ('information_schema', 'performance_schema', 'sys') ORDER BY table_schema, table_name"
+    "WHERE table_type NOT IN ({skipped}) AND table_schema NOT IN {reporting} ORDER BY table_schema, table_name"
 )
 #: Views hold no rows. Each member caches its own values of a sequence, so sequences are checked but have no checksum.
 _SKIPPED_TABLE_TYPES = {"CHECK": "'VIEW'", "CHECKSUM": "'VIEW', 'SEQUENCE'"}
@@ -37,7 +38,7 @@ class TableReport:
 def _per_table_command(name: str, login: Sequence[str], verb: str) -> Script:
     """Build the command that runs ``CHECK`` or ``CHECKSUM`` on every table."""
     client = ["mariadb", *login, "--batch", "--skip-column-names", "--default-character-set=utf8mb4"]
-    sql = _PER_TABLE_SQL.format(verb=verb, skipped=_SKIPPED_TABLE_TYPES[verb])
+    sql = _PER_TABLE_SQL.format(verb=verb, skipped=_SKIPPED_TABLE_TYPES[verb], reporting=sql_list(REPORTING_DATABASES))
     # Report a failed statement explicitly. It prints no row, so its table would otherwise be missing from the report.
     each = sh(
         "set -o pipefail; @{client} --raw -e @{sql} | @{client} || echo @{failed}",

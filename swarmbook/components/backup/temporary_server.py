@@ -8,8 +8,9 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.backup.fetch import BACKUP_SETTINGS, MOUNT_POINT, SMALL_ADDRESS_SPACE, container_command
+from swarmbook.components.backup.fetch import BACKUP_SETTINGS, MOUNT_POINT, container_command
 from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT
+from swarmbook.components.backup.server_options import RESTORED_SERVER_OPTIONS
 from swarmbook.components.galera.members import client_command
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.ssh.commands import sh
@@ -42,10 +43,7 @@ def start_server(book: Book, host: Host, name: str, image: str, folder: str, opt
         options: Additional server options.
         next: The suggested next action if the server does not start.
     """
-    common = [
-        f"--datadir={MOUNT_POINT}", f"--socket={SOCKET}", "--pid-file=/tmp/trial.pid", "--skip-networking", "--wsrep-on=OFF",
-        "--innodb-buffer-pool-size=128M", "--event-scheduler=OFF", "--max-statement-time=0", SMALL_ADDRESS_SPACE,
-    ]  # fmt: skip
+    common = [f"--datadir={MOUNT_POINT}", f"--socket={SOCKET}", "--pid-file=/tmp/trial.pid", *RESTORED_SERVER_OPTIONS]
     server = temporary_server_script(book.params, [*common, *options], BACKUP_SETTINGS)
     run = container_command(
         name,

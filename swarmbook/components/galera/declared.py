@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from swarmbook.agent.system_databases import is_user_database
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.components.galera.catalog import MARKER, Account, Catalog
@@ -25,7 +26,6 @@ ACTIONS = (
     Action.LOCK_LOGIN,
     Action.DROP_USER,
 )
-_SYSTEM_DATABASES = {"information_schema", "mysql", "performance_schema", "swarmbook", "sys"}
 #: The accounts that MariaDB and swarmbook's other steps create.
 _SYSTEM_ACCOUNTS = re.compile(r"(root|mysql|mariadb\.sys)@localhost|(swarmbook(_\w+)?|standby_\d+)@%")
 _MAX_LISTED = 20
@@ -232,7 +232,7 @@ def declared_checks(declared: Declarations, catalog: Catalog) -> list[Check]:
         for account in catalog.accounts
         if (name := f"{account.user}@{account.host}") not in known and not _SYSTEM_ACCOUNTS.fullmatch(name)
     ]
-    databases = sorted(catalog.databases - _SYSTEM_DATABASES - set(declared.databases))
+    databases = sorted(filter(is_user_database, catalog.databases - set(declared.databases)))
     for kind, names in (("accounts", accounts), ("databases", databases)):
         if names:
             rows.append(Check("cluster", f"undeclared {kind}, left unchanged", "-", _format_list(names), True))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
@@ -26,11 +27,11 @@ WITH RECURSIVE accounts AS (
   FROM mysql.global_priv
 ), objects (kind, db, name, definer, as_definer, body) AS (
   SELECT BINARY LOWER(type), BINARY db, BINARY name, BINARY definer, security_type = 'DEFINER', BINARY body_utf8
-    FROM mysql.proc WHERE db NOT IN ('sys', 'mysql')
+    FROM mysql.proc WHERE {holds_data_sql("db")}
   UNION ALL SELECT 'view', TABLE_SCHEMA, TABLE_NAME, DEFINER, SECURITY_TYPE = 'DEFINER', VIEW_DEFINITION
-    FROM information_schema.VIEWS WHERE TABLE_SCHEMA NOT IN ('sys', 'mysql')
+    FROM information_schema.VIEWS WHERE {holds_data_sql("TABLE_SCHEMA")}
   UNION ALL SELECT 'trigger', TRIGGER_SCHEMA, TRIGGER_NAME, DEFINER, 1, ''
-    FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA <> 'sys'
+    FROM information_schema.TRIGGERS WHERE {holds_data_sql("EVENT_OBJECT_SCHEMA")}
   UNION ALL SELECT 'event', db, name, definer, 1, '' FROM mysql.event
 ), writers AS (
   SELECT kind, db, name, definer, as_definer FROM objects WHERE kind <> 'view' AND body RLIKE '(?i){_WRITE_STATEMENT_PATTERN}'

@@ -1,4 +1,6 @@
-"""SQL for the digests of tables. The comparison of the members and the test restores both use this module."""
+"""SQL for the digests of tables. Every comparison of rows by their hashes uses this module."""
+
+from collections.abc import Iterable
 
 # Fixed session settings, so that the digests do not depend on mariadb_settings. The lock timeout is short, because the
 # caller retries.
@@ -16,18 +18,25 @@ SELECT COUNT(*) INTO @synced FROM mysql.wsrep_cluster//
 SET SESSION wsrep_sync_wait = 0//
 """
 
-# An SQL condition that selects the user's schemas. It excludes the prefix #mysql50#, which the server gives to any
-# directory in its data directory whose name is not a valid schema name.
-IS_USER_SCHEMA = "{0} NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND {0} NOT LIKE '#mysql50#%'"
-
+#: The hash of one value. CONCAT would return NULL for a row with any NULL.
+_VALUE_HASH = "IFNULL(MD5({0}), '-')"
 #: A 64-bit hash. The sum of these hashes does not depend on the order of the rows.
 HASH_64 = "CAST(CONV(LEFT(MD5({0}), 16), 16, 10) AS UNSIGNED)"
 QUOTED_IDENTIFIER = "CONCAT('`', REPLACE({0}, '`', '``'), '`')"
 QUOTED_TABLE = f"CONCAT({QUOTED_IDENTIFIER.format('t.db')}, '.', {QUOTED_IDENTIFIER.format('t.name')})"
 
+#: The SQL strings that precede and follow a value in its hash.
+_BEFORE_VALUE, _AFTER_VALUE = _VALUE_HASH.replace("'", "''").split("{0}")
+
 #: Sets @digest to an SQL expression that counts and hashes the rows of the table named by t.db and t.name. FLOAT values
 #: are converted to DOUBLE, because a FLOAT prints only six digits.
-ROWS_DIGEST = f"""SELECT GROUP_CONCAT('IFNULL(MD5(', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '), ''-'')'
+ROWS_DIGEST = f"""SELECT GROUP_CONCAT('{_BEFORE_VALUE}', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '{_AFTER_VALUE}'
                         ORDER BY ORDINAL_POSITION) INTO @columns
       FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
     SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
+
+
+def sum_of_row_hashes(values: Iterable[str]) -> str:
+    """Build the sum that ``ROWS_DIGEST`` computes, for rows that consist of these SQL expressions."""
+    row = ", ".join(map(_VALUE_HASH.format, values))
+    return f"SUM({HASH_64.format(f'CONCAT({row})')})"

@@ -12,12 +12,12 @@ import time
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
+from swarmbook.agent.system_databases import VERIFY_SCHEMA, holds_data_sql
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
 from swarmbook.components.galera.digest_sql import (
     DDL_COUNT,
     HASH_64,
-    IS_USER_SCHEMA,
     QUOTED_TABLE,
     ROWS_DIGEST,
     SESSION_SETTINGS,
@@ -28,7 +28,6 @@ from swarmbook.components.galera.members import (
     find_container,
     service_name,
 )
-from swarmbook.components.galera.sql import VERIFY_SCHEMA
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.fleet import fan_out
@@ -99,7 +98,7 @@ _DEFINITION_SOURCES = (
 _DEFINITIONS = " UNION ALL ".join(
     # This SQL is safe from injection, because only constants are interpolated.
     f"SELECT CONCAT({kind}, ' ', CONCAT_WS('.', {schema}, {name})) COLLATE utf8mb3_bin AS object, "  # noqa: S608
-    f"{HASH_64.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {IS_USER_SCHEMA.format(schema)}\n"
+    f"{HASH_64.format(f'JSON_ARRAY({columns})')} AS hash FROM information_schema.{view} WHERE {holds_data_sql(schema)}\n"
     for view, kind, schema, name, columns in _DEFINITION_SOURCES
 )
 
@@ -110,7 +109,7 @@ _SCHEMA_DIGESTS_SQL = f"""SELECT JSON_ARRAY('before', {DDL_COUNT})//
 BEGIN NOT ATOMIC
   DECLARE CONTINUE HANDLER FOR 1054, 1146 DO 0;
   FOR t IN (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
-            WHERE TABLE_TYPE = 'SEQUENCE' AND {IS_USER_SCHEMA.format("TABLE_SCHEMA")}) DO
+            WHERE TABLE_TYPE = 'SEQUENCE' AND {holds_data_sql("TABLE_SCHEMA")}) DO
     SET @object = CONCAT('sequence ', t.db, '.', t.name), @query = CONCAT('SELECT JSON_ARRAY(''digest'', @object, ',
       'MD5(JSON_ARRAY(minimum_value, maximum_value, start_value, increment, cache_size, cycle_option))) FROM ', {QUOTED_TABLE});
     EXECUTE IMMEDIATE @query;
@@ -120,7 +119,7 @@ END//
 
 _CHECKSUMMED_TABLES = (
     "information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND "
-    + IS_USER_SCHEMA.format("TABLE_SCHEMA")
+    + holds_data_sql("TABLE_SCHEMA")
 )
 
 # Generates the SQL that computes each table's digest. The initial DDL count includes one extra statement, the barrier's

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from swarmbook.agent.system_databases import VERIFY_SCHEMA
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.galera.exit_log import MAX_LOG_CHARS
 from swarmbook.components.galera.option_files import custom_settings, server_script
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.components.galera.sizing import Sizes
-from swarmbook.components.galera.sql import VERIFY_SCHEMA
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host

@@ -31,9 +31,8 @@ from swarmbook.params.accounts import password_name
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
 
-#: The account that swarmbook uses for verification, and the only schema that it may write to.
+#: The account that swarmbook uses for verification.
 VERIFIER = "swarmbook"
-VERIFY_SCHEMA = "swarmbook_verify"
 _TLS_OPTIONS = (
     "--ssl-verify-server-cert --ssl-cert=OPERATOR.pem   # through an SSH tunnel, with a temporary certificate"
 )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
+from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
@@ -28,7 +29,7 @@ _QUERY = f"""SELECT JSON_ARRAY(db, name, COALESCE(engine, 'broken'), type = 'BAS
     UNION ALL SELECT TABLE_SCHEMA, TABLE_NAME, NULL, NULL, 1, 0 FROM information_schema.TABLE_CONSTRAINTS WHERE CONSTRAINT_TYPE = 'PRIMARY KEY'
     UNION ALL SELECT TRIGGER_SCHEMA, EVENT_OBJECT_TABLE, NULL, NULL, 0, 1 FROM information_schema.TRIGGERS
   ) facts GROUP BY BINARY facts.db, BINARY facts.name
-) t WHERE type NOT IN ('VIEW', 'SEQUENCE') AND db NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')
+) t WHERE type NOT IN ('VIEW', 'SEQUENCE') AND {holds_data_sql("db")}
   AND (COALESCE(engine, '') <> 'InnoDB' OR NOT has_key OR name RLIKE '{CONVERTED_SUFFIX}$')
 ORDER BY name NOT RLIKE '{CONVERTED_SUFFIX}$', engine <=> 'InnoDB' OR name RLIKE '{ORIGINAL_SUFFIX}$', 1 LIMIT {_MAX_TABLES}"""  # noqa: S608 - constants
 

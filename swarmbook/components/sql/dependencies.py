@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from swarmbook.agent.system_databases import SYSTEM_DATABASES
 from swarmbook.components.sql.schema import (
     Definition,
     SchemaObject,
@@ -16,7 +17,6 @@ from swarmbook.components.sql.schema import (
 )
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import (
-    SYSTEM_DATABASES,
     TABLE,
     Statement,
     database_and_table,

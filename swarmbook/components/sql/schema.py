@@ -8,8 +8,9 @@ from graphlib import TopologicalSorter
 
 from pymysql.converters import escape_string
 
+from swarmbook.agent.system_databases import is_user_database
 from swarmbook.components.sql.server import Server
-from swarmbook.components.sql.statements import SYSTEM_DATABASES, names_in, quote
+from swarmbook.components.sql.statements import names_in, quote
 
 #: The kinds of objects, in an order in which they can be created.
 KINDS = ("SEQUENCE", "TABLE", "PACKAGE", "PACKAGE BODY", "FUNCTION", "PROCEDURE", "VIEW", "TRIGGER", "EVENT")
@@ -98,7 +99,7 @@ class Column:
 def user_databases(server: Server) -> list[str]:
     """List the databases that the session can see, without the server's and swarmbook's own."""
     names = (name for (name,) in server.rows("SHOW DATABASES"))
-    return sorted(name for name in names if name not in SYSTEM_DATABASES and not name.startswith("#mysql50#"))
+    return sorted(filter(is_user_database, names))
 
 
 def objects_of(server: Server, databases: Iterable[str]) -> list[SchemaObject]:

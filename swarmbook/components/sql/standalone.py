@@ -8,7 +8,7 @@ import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from swarmbook.components.backup.fetch import SMALL_ADDRESS_SPACE
+from swarmbook.components.backup.server_options import SMALL_ADDRESS_SPACE, TEMPORARY_SERVER_OPTIONS
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.components.images.delivery import deployed_image
 from swarmbook.components.sql.schema import Definition, SchemaObject, in_creation_order, user_databases
@@ -38,8 +38,7 @@ _SERVER_OPTIONS = (
     "--datadir=/tmp/data",
     f"--socket={SOCKET}",
     "--pid-file=/tmp/pid",
-    "--skip-networking",
-    "--event-scheduler=OFF",
+    *TEMPORARY_SERVER_OPTIONS,
     "--default-time-zone=SYSTEM",
     "--innodb-stats-persistent=OFF",
     "--init-connect=",

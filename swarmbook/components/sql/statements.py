@@ -9,7 +9,6 @@ import re
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-SYSTEM_DATABASES = ("information_schema", "mysql", "performance_schema", "swarmbook", "swarmbook_verify", "sys")
 NAME = r"(?:`(?:[^`]|``)+`|\"(?:[^\"]|\"\")+\"|[\w$\x80-\uffff]+)"
 TABLE = rf"{NAME}(?:\s*\.\s*{NAME})?"
 STRING = r"'[^'\\]*(?:\\.[^'\\]*)*'"

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
+from swarmbook.agent.system_databases import SYSTEM_DATABASES
 from swarmbook.components.sql.definitions import plain_indexes, table_lines
 from swarmbook.components.sql.dependencies import (
     Catalog,
@@ -17,7 +18,7 @@ from swarmbook.components.sql.dependencies import (
 from swarmbook.components.sql.schema import Definition, SchemaObject, has_rows
 from swarmbook.components.sql.scratch import Scratch, scratch_server
 from swarmbook.components.sql.server import SqlFailed
-from swarmbook.components.sql.statements import SYSTEM_DATABASES, Statement
+from swarmbook.components.sql.statements import Statement
 from swarmbook.components.sql.table_change import (
     TableChange,
     TableLayout,

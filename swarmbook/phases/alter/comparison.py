@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from swarmbook.components.galera.digest_sql import sum_of_row_hashes
 from swarmbook.components.sql.schema import Column, SchemaObject, columns_of, exact_value
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import quote
@@ -65,8 +66,8 @@ def row_differences(server: Server, original: SchemaObject, copy: SchemaObject) 
 def has_same_row_order(target: Target, table: SchemaObject) -> bool:
     """Tell whether all members store a table's rows in the same order. Only a primary key guarantees that."""
     stored = [column for column in columns_of(target.server, table).values() if not column.expression]
-    row = ", ".join(f"IFNULL(MD5({exact_value(column)}), '-')" for column in stored)
-    query = f"SELECT SUM(CRC32(MD5(CONCAT(ROWNUM(), {row})))) FROM {table.quoted} USE INDEX ()"  # noqa: S608 - quoted
+    checksum = sum_of_row_hashes(["ROWNUM()", *map(exact_value, stored)])
+    query = f"SELECT {checksum} FROM {table.quoted} USE INDEX ()"  # noqa: S608 - quoted
     checksums = set()
     for node in target.agents:
         with target.connect(node) as member:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from functools import partial
 
+from swarmbook.agent.system_databases import SYSTEM_DATABASES
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.base.text import format_count
@@ -51,12 +52,12 @@ _SERVER_CONTAINER = "swarmbook-trial-server"
 _FOLDER = "trial"
 _MATCHING = "the same for"
 #: Schemas that are not compared, because their contents differ between servers or change constantly.
-_SYSTEM_SCHEMAS = ("mysql.", "sys.", "swarmbook.", "swarmbook_verify.")
+_SYSTEM_PREFIXES = tuple(f"{database}." for database in SYSTEM_DATABASES)
 
 
 def compare_checksums(restored: TableReport, live: TableReport) -> tuple[int, list[str]]:
     """Compare the application tables' checksums. Return the number that match, and the names that differ."""
-    names = {name for name in (*restored.checksums, *live.checksums) if not name.startswith(_SYSTEM_SCHEMAS)}
+    names = {name for name in (*restored.checksums, *live.checksums) if not name.startswith(_SYSTEM_PREFIXES)}
     different = sorted(name for name in names if restored.checksums.get(name) != live.checksums.get(name))
     return len(names) - len(different), different
 

@@ -11,6 +11,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
@@ -301,8 +302,8 @@ def _ids_to_forget(backups: list[Snapshot], segments: list[Segment]) -> list[str
 #: Finds the tables that a backup may not cover. Galera replicates the rows of engines other than InnoDB only if
 #: wsrep_mode enables that, and the rows of MEMORY tables are never backed up.
 _UNREPLICATED_TABLES_QUERY = (
-    "SELECT CONCAT(table_schema, '.', table_name, ' (', engine, ')') FROM information_schema.tables "
-    "WHERE table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND engine NOT IN ('InnoDB', 'BLACKHOLE') "
+    "SELECT CONCAT(table_schema, '.', table_name, ' (', engine, ')') FROM information_schema.tables "  # noqa: S608 - constants
+    f"WHERE {holds_data_sql('table_schema')} AND engine NOT IN ('InnoDB', 'BLACKHOLE') "
     "AND NOT FIND_IN_SET(CONCAT('REPLICATE_', UPPER(engine)), @@wsrep_mode) ORDER BY 1 LIMIT 100"
 )
 

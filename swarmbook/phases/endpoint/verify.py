@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from swarmbook.agent.system_databases import VERIFY_SCHEMA
 from swarmbook.base.errors import OutOfOrder, WaitTimeout, WorldError
 from swarmbook.base.external_errors import is_external
 from swarmbook.base.wait import scaled, wait_for
@@ -21,7 +22,7 @@ from swarmbook.components.galera.members import (
     find_container,
     member_name,
 )
-from swarmbook.components.galera.sql import VERIFY_SCHEMA, connect
+from swarmbook.components.galera.sql import connect
 from swarmbook.model.checks import CheckTable, equal
 from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params

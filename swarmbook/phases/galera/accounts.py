@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from swarmbook.agent.system_databases import VERIFY_SCHEMA
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -21,7 +22,7 @@ from swarmbook.components.galera.declared import (
 )
 from swarmbook.components.galera.members import client_command, find_container, service_name
 from swarmbook.components.galera.root_session import run_as_root
-from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
+from swarmbook.components.galera.sql import VERIFIER
 from swarmbook.components.galera.users import Login, Logins, account_statements, logins_probe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal

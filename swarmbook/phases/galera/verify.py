@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from swarmbook.agent.system_databases import VERIFY_SCHEMA
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
@@ -25,7 +26,7 @@ from swarmbook.components.galera.lost_names import find_lost_names, lost_name_ch
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.replication_source import replication_source_probe
-from swarmbook.components.galera.sql import VERIFY_SCHEMA, address_of, connect
+from swarmbook.components.galera.sql import address_of, connect
 from swarmbook.components.galera.tables import check_replicated, unsafe_tables_probe
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal

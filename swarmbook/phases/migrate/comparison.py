@@ -10,6 +10,7 @@ from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.galera.comparison import compare_schemas
+from swarmbook.components.galera.digest_sql import sum_of_row_hashes
 from swarmbook.components.sql.schema import (
     Column,
     Definition,
@@ -51,8 +52,7 @@ def _checksum(server: Server, table: SchemaObject, compared: Iterable[str] | Non
     values = {name: exact_value(columns[name]) for name in compared if name in columns}
     if not values:
         return Checksum(columns, (0, 0), {})
-    row = ", ".join(f"IFNULL(MD5({value}), '-')" for value in values.values())
-    sums = [f"SUM(CAST(CONV(LEFT(MD5(CONCAT({row})), 16), 16, 10) AS UNSIGNED))"]
+    sums = [sum_of_row_hashes(values.values())]
     sums += [f"SUM(CRC32({value}) + 1)" for value in values.values()]
     with doing(server.name, f"reading {table}"):
         count, total, *by_column = server.rows(f"SELECT COUNT(*), {', '.join(sums)} {from_clause}")[0]

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 
+from swarmbook.agent.system_databases import SYSTEM_DATABASES
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.sections import up_section
 from swarmbook.components.sql.skipped import AFTER_EXIT, Skipped, hides_a_statement
@@ -20,7 +21,6 @@ from swarmbook.components.sql.statements import (
     COMMENT,
     IF_EXISTS,
     NAME,
-    SYSTEM_DATABASES,
     TABLE,
     Statement,
     assignments,

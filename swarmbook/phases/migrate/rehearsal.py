@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from swarmbook.agent.system_databases import SYSTEM_DATABASES
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
@@ -12,7 +13,7 @@ from swarmbook.components.sql.dependencies import Catalog, involved_definitions,
 from swarmbook.components.sql.schema import TABLE_KINDS, Definition, SchemaObject, definitions_of, user_databases
 from swarmbook.components.sql.scratch import Scratch, scratch_server
 from swarmbook.components.sql.server import SqlFailed
-from swarmbook.components.sql.statements import SYSTEM_DATABASES, substitute
+from swarmbook.components.sql.statements import substitute
 from swarmbook.components.sql.table_change import (
     TableChange,
     added_columns,

@@ -8,13 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from swarmbook.agent.system_databases import VERIFY_SCHEMA
 from swarmbook.components.galera.members import (
     client_command,
     find_container,
     service_name,
 )
 from swarmbook.components.galera.replication_source import gtid_domain_id
-from swarmbook.components.galera.sql import VERIFY_SCHEMA
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line
