@@ -36,6 +36,11 @@ repos:
         entry: .venv/bin/python tools/docs.py --check
         language: system
         pass_filenames: false
+      - id: shell
+        name: shell scripts (ShellCheck)
+        entry: make check-shell
+        language: system
+        pass_filenames: false
       - id: words
         name: words (codespell)
         entry: make words

@@ -143,7 +143,7 @@ loaded: $(DEV) ## build ten 7-node labs in turn under CPU load (NODES=15 MANAGER
 	@$(BIN)/python tools/loaded.py $(if $(NODES),--nodes $(NODES)) $(if $(MANAGERS),--managers $(MANAGERS)) $(if $(RUNS),--runs $(RUNS)) $(if $(BUSY),--busy $(BUSY))
 
 .PHONY: check
-check: check-lint check-text ## check formatting, lint, types, imports, notebooks, docs and spelling
+check: check-lint check-text ## check formatting, lint, types, imports, shell scripts, notebooks, docs and spelling
 
 .PHONY: check-lint
 check-lint: $(DEV)
@@ -152,7 +152,7 @@ check-lint: $(DEV)
 	@$(BIN)/mypy --no-error-summary
 	@$(BIN)/python tools/lint_notebooks.py
 	@$(BIN)/python tools/docs.py --check
-	@$(MAKE) words
+	@$(MAKE) check-shell words
 
 # test_layers.py runs lint-imports.
 .PHONY: check-text
@@ -167,6 +167,10 @@ check-crate: ## validate a run's RO-Crate metadata (CRATE_CONTEXTS=FOLDER CRATE_
 		echo "check-crate did not run: the JSON-LD contexts are missing from $(CRATE_CONTEXTS) (see tests/unit/ro-crate/README.md)"; \
 		[ "$(CRATE_CONTEXTS_OPTIONAL)" = 1 ]; \
 	fi
+
+.PHONY: check-shell
+check-shell: $(DEV)
+	@$(BIN)/shellcheck .ci/run tools/*.sh swarmbook/diagnosis/*.sh $$(grep -rlIE '^#!.*[/ ](ba|da)?sh( |$$)' swarmbook/images)
 
 .PHONY: words
 words:

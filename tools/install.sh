@@ -12,10 +12,13 @@ if [ "$1" = --pip ]; then
     shift
 fi
 python=$1/bin/python lock=$2
-locked="-q --no-deps --require-hashes --only-binary :all:"
+
+with_locked_options() {
+    "$@" -q --no-deps --require-hashes --only-binary :all:
+}
 
 by_pip() {
-    "$python" -m pip install --disable-pip-version-check --no-compile $locked -r "$1"
+    with_locked_options "$python" -m pip install --disable-pip-version-check --no-compile -r "$1"
 }
 
 by_uv() {
@@ -23,7 +26,7 @@ by_uv() {
     version=$(echo "$pin" | sed -n 's/^uv==\([^ ]*\).*/\1/p')
     "$1/bin/uv" --version 2> /dev/null | grep -qwF "$version" || echo "$pin" | by_pip /dev/stdin || return
     # Copy instead of linking into uv's cache, so that editing a file here does not change it in other environments.
-    "$1/bin/uv" pip install --python "$python" --system-certs --link-mode copy $locked -r "$lock"
+    with_locked_options "$1/bin/uv" pip install --python "$python" --system-certs --link-mode copy -r "$lock"
 }
 
 # Avoid grep -q, because newer pips print an error if the pipe closes early.

@@ -41,6 +41,6 @@ crate=tests/unit/ro-crate/requirements.txt
 {
     echo "# The validator of the runs' crates, by hash, on Python 3.10 to 3.14. Made by: make lock"
     echo 'roc-validator>=0.13' | "$work/venv/bin/uv" pip compile -q --universal --python-version 3.10 --no-annotate --no-header \
-        --no-emit-index-url --generate-hashes ${1:-} -
+        --no-emit-index-url --generate-hashes "$@" -
 } > "$work/crate.txt"
 mv "$work/crate.txt" "$crate"

@@ -52,7 +52,7 @@ if [ "${1-}" = root ]; then
         exit 2
     fi
 fi
-programs= packages=
+programs='' packages=''
 for program; do
     name=$(package "$program")
     command -v "$program" > /dev/null && continue

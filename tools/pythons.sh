@@ -16,9 +16,11 @@ python_of() {
     done
 }
 
+# shellcheck disable=SC2046  # one argument for each program
 tools/needs.sh $(cat tests/programs.txt)
-found= failed=
-for version in ${*:-3.10 3.11 3.12 3.13 3.14}; do
+found='' failed=''
+versions=${*:-3.10 3.11 3.12 3.13 3.14}
+for version in $versions; do
     python=$(python_of "$version")
     [ -n "$python" ] || { echo "Python $version: not found here"; continue; }
     found="$found $version"

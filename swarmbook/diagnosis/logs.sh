@@ -1,6 +1,7 @@
 # Prints a node's logs and state, read-only. diagnosis/logs.py runs it as root and sets MARK, TAIL, GALERA, DATA and
 # SINCE. Every command has a timeout, and every section has line and byte limits. Long lines are omitted rather than
 # truncated, because half a secret would escape redaction.
+# shellcheck shell=sh
 
 bound() {
     awk '{ if (length($0) > 8000) $0 = "[a line of " length($0) " characters omitted]"; line[NR] = $0 }
@@ -56,7 +57,7 @@ else
         count=$((count + 1)); [ "$count" -le 14 ] || { say 'swarm: more containers' 'logs are collected from the 14 newest containers only'; break; }
         service=$(timeout -k 2 6 docker inspect --format '{{index .Config.Labels "com.docker.swarm.service.name"}}' "$id" | tr -cd 'A-Za-z0-9_.-' | cut -c1-80)
         stack=$(timeout -k 2 6 docker inspect --format '{{index .Config.Labels "com.docker.stack.namespace"}}' "$id" | tr -cd 'A-Za-z0-9_.-')
-        state=$(timeout -k 2 6 docker inspect --format '{{.State.Status}}' "$id" | tr -cd a-z)
+        state=$(timeout -k 2 6 docker inspect --format '{{.State.Status}}' "$id" | tr -cd '[:lower:]')
         case $stack in consul) kind=consul ;; *) kind=galera ;; esac
         section "$kind: $service, $state $id" "docker inspect --format 'exit {{.State.ExitCode}}, oom={{.State.OOMKilled}}, began {{.State.StartedAt}}, ended {{.State.FinishedAt}} {{.State.Error}}' $id
             docker inspect --format '{{if .State.Health}}health {{.State.Health.Status}}, {{.State.Health.FailingStreak}} failures in a row: {{range .State.Health.Log}}{{.Output}}{{end}}{{end}}' $id
