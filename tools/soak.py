@@ -76,8 +76,8 @@ def _clock(at: float) -> str:
 def longest_outage(samples: Mapping[str, Sequence[Sample]]) -> float:
     """Return the longest time for which one member did not serve without interruption. A donor serves."""
     serving = (
-        [sample.at for sample in history if sample.size and sample.state in ("Synced", "Donor/Desynced")]
-        for history in samples.values()
+        [sample.at for sample in node_samples if sample.size and sample.state in ("Synced", "Donor/Desynced")]
+        for node_samples in samples.values()
     )
     return max((end - start for times in serving for start, end in itertools.pairwise(times)), default=0.0)
 

@@ -10,7 +10,8 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmbook.agent.history import (
+from swarmbook.agent.paths import CONFIG, DATA, EVICTED_MARKER, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET, UNCOMPARED
+from swarmbook.agent.positions import (
     NO_POSITION,
     UUID,
     DatadirCondition,
@@ -21,7 +22,6 @@ from swarmbook.agent.history import (
     read_forks,
     read_position,
 )
-from swarmbook.agent.paths import CONFIG, DATA, EVICTED_MARKER, ROOT, RUN, SAVED_VIEW, SERVER_STATUS, SOCKET, UNCOMPARED
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, as_mysql, log, show_errors
 from swarmbook.agent.startup import StartupOrders, View
 

@@ -50,13 +50,13 @@ class FileContents:
     Args:
         table: The name of the file's table, if it has one.
         parents: The tables that its foreign keys reference. Renaming them changes the definition but not the file.
-        has_cascading_history: A foreign key changes the rows of this versioned table, at another time on each member.
+        is_versioned_with_cascade: A foreign key changes the rows of this versioned table, at another time on each member.
     """
 
     digests: Mapping[str, Digest] = field(default_factory=dict)
     table: str = ""
     parents: frozenset[str] = frozenset()
-    has_cascading_history: bool = False
+    is_versioned_with_cascade: bool = False
 
 
 def digest_of(*parts: object) -> str:
@@ -185,5 +185,5 @@ class DefinitionReader:
             {name: table_digest(definition, has_tablespace=stamp is not None and stamp.has_tablespace)},
             table=names[1],
             parents=frozenset(parent.replace("``", "`") for parent in _REFERENCED_TABLE.findall(definition)),
-            has_cascading_history=bool(_CASCADE.search(definition) and _VERSIONING.search(definition)),
+            is_versioned_with_cascade=bool(_CASCADE.search(definition) and _VERSIONING.search(definition)),
         )

@@ -12,8 +12,8 @@ import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from swarmbook.agent.history import UUID, DatadirCondition, DatadirState, read_forks, read_position
 from swarmbook.agent.paths import REPORT_FILE
+from swarmbook.agent.positions import UUID, DatadirCondition, DatadirState, read_forks, read_position
 from swarmbook.agent.stalls import Progress
 from swarmbook.agent.startup import Decision, Report, State
 

@@ -143,8 +143,8 @@ class SchemaMonitor:
         self._markers.copy(peer.get("markers") for peer in self._peer_summaries().values())
         self._shared_markers = self._markers.to_share(position)
         tables = sorted({table for text in self._markers.read().values() for table in text.splitlines()})
-        histories = [f"the history of {table}" for table in sorted(self._catalog.cascading_histories)]
-        self.findings = replace(self.findings, uncompared=(*tables, *histories)[:_MAX_LISTED])
+        old_versions = [f"the history of {table}" for table in sorted(self._catalog.cascading_versioned_tables)]
+        self.findings = replace(self.findings, uncompared=(*tables, *old_versions)[:_MAX_LISTED])
 
     def _compare(self, snapshot: Snapshot) -> None:
         scope = self.summary()["scope"]

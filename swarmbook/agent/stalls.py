@@ -38,7 +38,7 @@ MAX_HEALTHY_LAG_S = 10
 #: The lag at which a reader disconnects its clients. The margin to 30 s covers late measurements.
 MAX_SERVED_LAG_S = 20
 #: The greatest lag that is measured.
-POSITION_HISTORY_S = 30
+POSITION_WINDOW_S = 30
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Progress:
     """A member's progress, as its agent publishes it. Agents of earlier releases omit some fields.
 
     Args:
-        history: The cluster UUID.
+        history: The ID of its history, which is the cluster UUID.
         size: The size of its primary component; 0 if it is in none, or while the membership changes.
         synced: It is Synced, and takes part in flow control.
         position: The last committed seqno.

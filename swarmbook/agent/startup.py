@@ -1,7 +1,7 @@
 """Decide what a member's supervisor does next: wait, join, resume, bootstrap or restart its server. Pure.
 
 A member joins any member that is in a primary component. If there is none, the members resume together once all of them
-have reported and :func:`~swarmbook.agent.history.choose_bootstrap_member` finds that nothing can be lost.
+have reported and :func:`~swarmbook.agent.positions.choose_bootstrap_member` finds that nothing can be lost.
 
 Reports can be out of date. So whenever a member begins to wait, it reports a new random ID, its *ticket*, and it starts
 at most one server per ticket. To resume, each member gives Galera a saved view whose member IDs are the tickets. Galera
@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from enum import Enum
 from itertools import takewhile
 
-from swarmbook.agent.history import (
+from swarmbook.agent.positions import (
     NO_POSITION,
     DatadirCondition,
     DatadirState,

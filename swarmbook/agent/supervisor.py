@@ -12,8 +12,8 @@ from dataclasses import replace
 
 from swarmbook.agent import bootstrap, certificates, datadir, ist_receiver, peers, time_zones, vitals
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP_SIZE
-from swarmbook.agent.history import DatadirCondition, DatadirState, Position
 from swarmbook.agent.paths import DATA, READY_MARKER, REPORT_FILE, ROOT, RUN, SOCKET, STARTING_MARKER, VISIBLE_IN_DNS
+from swarmbook.agent.positions import DatadirCondition, DatadirState, Position
 from swarmbook.agent.processes import (
     AS_MYSQL,
     Processes,

@@ -61,7 +61,7 @@ class Watchdog:
         self._status: Mapping[str, str] = {}  # the server's last answer; empty unless it was serving
         self._durations: dict[str, float] = {}
         self._last_round = time.monotonic()
-        self._positions: deque[int] = deque(maxlen=stalls.POSITION_HISTORY_S)
+        self._positions: deque[int] = deque(maxlen=stalls.POSITION_WINDOW_S)
         self._finished_writes = 0
         self._needed_since: float | None = None
         self._shutdown_began: float | None = None

@@ -218,9 +218,9 @@ def history(
     """
     import pandas
 
-    from swarmbook.record.history import Entry, read_history
+    from swarmbook.record.past_runs import Entry, read_past_runs
 
-    entries = read_history(
+    entries = read_past_runs(
         home(),
         cluster=load_target(params)[0].cluster if params else "",
         since=since,

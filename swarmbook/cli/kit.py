@@ -199,7 +199,7 @@ def _end_of_archive(backup: Snapshot, contents: Contents, repository: str = "") 
     end = end_of_archive(contents.snapshots, segments, backup.owner)
     if not isinstance(end, Refusal):
         return end if coverage.segments else ""
-    own = [each for each in segments if (each.owner, each.timeline) == (backup.owner, backup.timeline)]
+    own = [each for each in segments if (each.owner, each.history) == (backup.owner, backup.history)]
     has_later_commits = any(segment.position > coverage.end for segment in own)
     if end.obstacle is not Obstacle.MISDATED or not has_later_commits:
         raise unreachable_target_error(end, RecoveryTarget(), backup.owner, repository, option="-p restore_to=")

@@ -18,7 +18,7 @@ from swarmbook.model.rundir import home
 
 if TYPE_CHECKING:
     from swarmbook.record.audit import Report
-    from swarmbook.record.audit_all import HistoryAudit
+    from swarmbook.record.audit_all import AuditOfAllRuns
 
 
 #: The key under which click's context stores the address that a remote run was downloaded from.
@@ -148,7 +148,7 @@ def audit(
     from swarmbook.record.runs import list_run_folders
     from swarmbook.record.trust import remember_signer
 
-    report: Report | HistoryAudit
+    report: Report | AuditOfAllRuns
     if not (folder / FILE).exists() and list_run_folders(folder):
         if run or remember:
             raise UsageError(
@@ -205,21 +205,21 @@ def history(since: str, until: str, allowed_signers: str | None, runs: str, out:
     Lists the runs of all clusters and notebooks in the project, and audits each record. Exits with code 1 unless every
     listed record is verified.
     """
-    from swarmbook.record.history import VERIFIED, read_history
-    from swarmbook.record.history_table import history_csv, history_html, history_table
+    from swarmbook.record.past_runs import VERIFIED, read_past_runs
+    from swarmbook.record.past_runs_table import past_runs_csv, past_runs_html, past_runs_table
 
     if out is not None and out.suffix.lower() not in (".csv", ".html"):
         raise UsageError("the output format is unknown", where=str(out), next="use a name that ends in .csv or .html")
-    entries = read_history(home(), since=since, until=until, signers=allowed_signers, store=runs)
+    entries = read_past_runs(home(), since=since, until=until, signers=allowed_signers, store=runs)
     period = " ".join(filter(None, [since and f"from {since}", until and f"until {until}"]))
     if out is not None:
         is_csv = out.suffix.lower() == ".csv"
-        write_atomic(out, history_csv(entries) if is_csv else history_html(entries, period, out.parent))
+        write_atomic(out, past_runs_csv(entries) if is_csv else past_runs_html(entries, period, out.parent))
     if as_json:
         say(json.dumps([vars(entry) for entry in entries], indent=2, default=str))
     else:
         say(
-            history_table(entries, brief=True).to_text(terminal_width())
+            past_runs_table(entries, brief=True).to_text(terminal_width())
             if entries
             else f"no runs in {home() / 'runs'} {period}".strip()
         )

@@ -40,7 +40,7 @@ _IDLE_PAUSE_FACTOR = 12
 #: The upper limit for a pause that is derived from a poll's duration, in seconds.
 _MAX_PAUSE_S = 20.0
 #: After this many seconds without a poll, forget which parts were healthy. The cluster may have been rebuilt since.
-_HEALTH_HISTORY_TIMEOUT_S = 120.0
+_MAX_HEALTH_AGE_S = 120.0
 
 
 def build_cards(names: Sequence[str], rows: Sequence[NodeStatus], once_healthy: set[tuple[str, str]]) -> list[Card]:
@@ -174,7 +174,7 @@ class Board:
     def _poll(self, before: RenderedPage | None) -> RenderedPage:
         started = time.monotonic()
         started_at = time.time()
-        is_recent = before is not None and started_at - before.at < _HEALTH_HISTORY_TIMEOUT_S
+        is_recent = before is not None and started_at - before.at < _MAX_HEALTH_AGE_S
         once_healthy = (
             {(str(node), str(part)) for node, part in before.was} if before is not None and is_recent else set()
         )

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any
 
-from swarmbook.model.snapshots import Snapshot, snapshots_with_tag, timeline_of
+from swarmbook.model.snapshots import Snapshot, history_id, snapshots_with_tag
 
 #: The restic tag that marks a snapshot as a segment of the archive.
 SEGMENT_TAG = "swarmbook-binlog"
@@ -41,7 +41,7 @@ class Segment:
         time: When restic began to store it.
         database: The parameter ``mariadb_cluster_name``.
         member: The member that supplied the logs.
-        history: The Galera cluster UUID. A restore or a forced recovery starts a new history.
+        cluster_uuid: The Galera cluster UUID. A restore or a forced recovery starts a new history.
         source: Domain and server of its GTIDs, as ``DOMAIN-SERVER``.
         span: The transaction numbers that it covers; None if it holds no logs.
         until: The time up to which the segment is complete.
@@ -51,7 +51,7 @@ class Segment:
         replicated_gtids: The last GTIDs that the cluster had received as a standby at ``until``.
         merged: Whether it combines several earlier segments, which can therefore be removed.
         scheduled: Whether the backup scheduler of ``member`` stored it. Its index then comes from that member alone.
-        chain: See :func:`~swarmbook.model.snapshots.timeline_of`.
+        chain: See :func:`~swarmbook.model.snapshots.history_id`.
         fingerprint: A hash of the contents of the last transaction in ``span``; empty if it is unknown.
     """
 
@@ -60,7 +60,7 @@ class Segment:
     cluster: str = ""
     database: str = ""
     member: str = ""
-    history: str = ""
+    cluster_uuid: str = ""
     source: str = ""
     span: Span | None = None
     until: datetime | None = None
@@ -74,9 +74,9 @@ class Segment:
     fingerprint: str = ""
 
     @property
-    def timeline(self) -> str:
-        """See :func:`~swarmbook.model.snapshots.timeline_of`."""
-        return timeline_of(self.history, self.chain)
+    def history(self) -> str:
+        """See :func:`~swarmbook.model.snapshots.history_id`."""
+        return history_id(self.cluster_uuid, self.chain)
 
     @property
     def short_id(self) -> str:
@@ -100,7 +100,7 @@ def tags_of(segment: Segment) -> list[str]:
         "cluster": segment.cluster,
         "database": segment.database,
         "member": segment.member,
-        "history": segment.history,
+        "history": segment.cluster_uuid,
         "source": segment.source,
         "numbers": f"{segment.span[0]}-{segment.span[1]}" if segment.span else "",
         "until": f"{segment.until.timestamp():.0f}" if segment.until else "",
@@ -143,7 +143,7 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
         cluster=tags.get("cluster", ""),
         database=tags.get("database", ""),
         member=tags.get("member", ""),
-        history=tags.get("history", ""),
+        cluster_uuid=tags.get("history", ""),
         source=source,
         span=(spans[0][0], spans[-1][1]) if spans else None,
         until=until,
@@ -185,7 +185,7 @@ def superseded_segments(segments: Sequence[Segment]) -> list[Segment]:
     times = [segment.time for segment in merged]
 
     def repeats(whole: Segment, part: Segment) -> bool:
-        if not (whole.since and whole.until and part.since and part.until) or whole.timeline != part.timeline:
+        if not (whole.since and whole.until and part.since and part.until) or whole.history != part.history:
             return False
         logs = part.span is None or not missing_spans([whole], part.span[0] - 1, part.span[1])
         return logs and whole.since <= part.since and part.until <= whole.until

@@ -43,7 +43,7 @@ class RecoveryTarget:
         at: The time. Transactions committed in this second or later are left out.
         source: Domain and server of the transaction's GTID.
         number: The number of the last transaction to include.
-        history: A prefix of the timeline. It is needed if the same GTID occurs in several timelines.
+        history: A prefix of the history's ID. It is needed if the same GTID occurs in several histories.
     """
 
     at: datetime | None = None
@@ -172,7 +172,7 @@ class Coverage:
         base: The backup.
         number: The number of its last transaction.
         source: Domain and server of the GTIDs.
-        segments: The segments of the backup's timeline that continue it.
+        segments: The segments of the backup's history that continue it.
     """
 
     base: Snapshot
@@ -220,7 +220,7 @@ class Coverage:
         return until, self.last if len(own) == len(self.segments) else number
 
     def _format_target(self, when: datetime, number: int) -> str:
-        return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.timeline[:8]}"
+        return f"{format_time(when)}, GTID {self.source}-{number}@{self.base.history[:8]}"
 
     def lacks_replicated_gtids(self, gtids: str) -> bool:
         """Tell whether the backup lacks some of these GTIDs, which the cluster received as a standby."""
@@ -259,10 +259,10 @@ def coverage_of(snapshots: Sequence[Snapshot], segments: Sequence[Segment], owne
     found = []
     owned = [segment for segment in segments if segment.owner == owner]
     for base in snapshots:
-        own = [segment for segment in owned if segment.timeline == base.timeline]
+        own = [segment for segment in owned if segment.history == base.history]
         source = base.source or (own[-1].source if own else base.gtid.rpartition("-")[0].rpartition(",")[2])
         number = last_seqno_of(base, source) if source else None
-        if base.complete and base.owner == owner and base.timeline and number is not None:
+        if base.complete and base.owner == owner and base.history and number is not None:
             later = tuple(segment for segment in own if segment.source == source and _continues(segment, base, number))
             found.append(Coverage(base, number, source, later))
     return found
@@ -288,12 +288,14 @@ def end_of_archive(snapshots: Sequence[Snapshot], segments: Sequence[Segment], o
         return coverage.refusal_beyond_end()
     if any(coverage.lacks_replicated_gtids(segment.replicated_gtids) for segment in coverage.segments):
         return Refusal(Obstacle.STANDBY, coverage.latest)
-    own = (segment for segment in segments if (segment.owner, segment.timeline) == (owner, coverage.base.timeline))
+    own = (segment for segment in segments if (segment.owner, segment.history) == (owner, coverage.base.history))
     if any(segment.position > coverage.end for segment in own):
         return Refusal(Obstacle.MISDATED, coverage.latest)
     # Only dates order the histories of different UUIDs, so the last upload must agree with the last backup.
     last_upload = max([coverage.base.time, *(segment.time for segment in coverage.segments)])
-    others = (segment for segment in segments if segment.owner == owner and segment.history != coverage.base.history)
+    others = (
+        segment for segment in segments if segment.owner == owner and segment.cluster_uuid != coverage.base.cluster_uuid
+    )
     if any(segment.span and segment.time > last_upload for segment in others):
         return Refusal(Obstacle.MISDATED, coverage.latest)
     return coverage.latest
@@ -334,7 +336,7 @@ def plan_restore(
     ends = [segment.position for segment in coverage.segments if segment.until and segment.until >= at]
     if not ends:
         return coverage.refusal_beyond_end()
-    if any(segment.since and segment.since <= at and segment.timeline == coverage.base.timeline for segment in owned):
+    if any(segment.since and segment.since <= at and segment.history == coverage.base.history for segment in owned):
         return Refusal(
             Obstacle.UNRECORDED,
             replace(
@@ -350,8 +352,8 @@ def _plan_to_indexed_time(
     at: datetime, coverages: Sequence[Coverage], covering: Sequence[Segment], index_of: Callable[[Segment], bytes]
 ) -> RestorePlan | Refusal:
     second = int(at.timestamp())
-    history = covering[-1].timeline
-    covering = [segment for segment in covering if segment.timeline == history]
+    history = covering[-1].history
+    covering = [segment for segment in covering if segment.history == history]
     index = read_index(b"".join(map(index_of, covering)))
     if clocks_disagree(index, second):
         return Refusal(Obstacle.CLOCKS)
@@ -361,7 +363,7 @@ def _plan_to_indexed_time(
         return Refusal(
             Obstacle.UNRECORDED, format_time(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else ""
         )
-    own = [coverage for coverage in coverages if coverage.base.timeline == history]
+    own = [coverage for coverage in coverages if coverage.base.history == history]
     usable = [coverage for coverage in own if coverage.number <= number and coverage.base.completed_at <= at]
     # Fall back to a backup that ended after the target time, if its last transaction number shows that it has no later
     # commit. A standby's backups are excluded, because its transaction numbers do not count replicated transactions.
@@ -379,7 +381,7 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     own = [
         candidate
         for candidate in coverages
-        if candidate.source == target.source and candidate.base.timeline.startswith(target.history)
+        if candidate.source == target.source and candidate.base.history.startswith(target.history)
     ]
     if not own:
         return Refusal(Obstacle.UNKNOWN, coverages[-1].latest if coverages else "")
@@ -392,10 +394,10 @@ def _plan_to_gtid(target: RecoveryTarget, coverages: Sequence[Coverage]) -> Rest
     others = [
         candidate
         for candidate in usable
-        if candidate.base.timeline != usable[-1].base.timeline and target.number <= candidate.last
+        if candidate.base.history != usable[-1].base.history and target.number <= candidate.last
     ]
     if isinstance(plan, Refusal) and others:
-        return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.timeline[:8])))
+        return Refusal(Obstacle.AMBIGUOUS, str(replace(target, history=others[-1].base.history[:8])))
     return plan
 
 
@@ -412,7 +414,7 @@ def expired_by_policy(
     for coverage in coverage_of(own, segments, owner):
         if not any(segment.time >= start for segment in coverage.segments):
             continue
-        last = needed[-1] if needed and needed[-1].base.timeline == coverage.base.timeline else None
+        last = needed[-1] if needed and needed[-1].base.history == coverage.base.history else None
         if last and coverage.base.completed_at <= start:
             needed[-1] = coverage
         # Keep one backup per day. Otherwise every restore would start from the same old backup, and the segments after

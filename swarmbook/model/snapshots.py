@@ -37,15 +37,18 @@ _PERIOD_FORMATS = {
 _MAX_TAG_LENGTH = 1000
 
 
-def timeline_of(history: str, chain: int) -> str:
-    """Return the ID of a sequence of transactions in which no number is used twice.
+def history_id(cluster_uuid: str, chain: int) -> str:
+    """Return the ID of a history, which is a sequence of transactions in which no number is used twice.
+
+    The ID is the cluster UUID, except after a rollback. Only the archive reveals a rollback, so the members' agents
+    always identify their history by the UUID.
 
     Args:
-        history: The Galera cluster UUID.
+        cluster_uuid: The Galera cluster UUID.
         chain: It starts at 1, and increases whenever the cluster is found rolled back under the same UUID. It is 0 in
             the entries of releases up to 0.4.0, which belong to the first chain.
     """
-    return history if chain <= 1 else hashlib.sha256(f"{history} {chain}".encode()).hexdigest()
+    return cluster_uuid if chain <= 1 else hashlib.sha256(f"{cluster_uuid} {chain}".encode()).hexdigest()
 
 
 @dataclass(frozen=True)
@@ -65,7 +68,7 @@ class Snapshot:
         marker: The restic ID of the completion marker.
         source: Domain and server of the cluster's own GTIDs.
         replicated_gtids: The last GTIDs that the cluster had received as a standby when the backup began.
-        chain: See :func:`timeline_of`.
+        chain: See :func:`history_id`.
         fingerprint: A hash of the contents of its last transaction; empty if it is unknown.
     """
 
@@ -108,14 +111,14 @@ class Snapshot:
         return ".".join(self.server.split(".")[:2])
 
     @property
-    def history(self) -> str:
+    def cluster_uuid(self) -> str:
         """The Galera cluster UUID at the time of the backup."""
         return self.position.partition(":")[0]
 
     @property
-    def timeline(self) -> str:
-        """See :func:`timeline_of`."""
-        return timeline_of(self.history, self.chain)
+    def history(self) -> str:
+        """See :func:`history_id`."""
+        return history_id(self.cluster_uuid, self.chain)
 
     @property
     def completed_at(self) -> datetime:
@@ -231,7 +234,7 @@ def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
     places: dict[tuple[str, str], list[int]] = {}
     for place, backup in enumerate(snapshots):
         if backup.token and re.fullmatch(r"[^:]+:[0-9]+", backup.position):
-            places.setdefault((backup.owner, backup.history), []).append(place)
+            places.setdefault((backup.owner, backup.cluster_uuid), []).append(place)
 
     def position_at(place: int) -> tuple[int, int]:
         backup = snapshots[place]
@@ -246,12 +249,12 @@ def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
 
 
 def history_start(backups: Sequence[Snapshot]) -> datetime | None:
-    """Return the time of the first backup since the last restore or rollback; None if all backups are of one timeline.
+    """Return the time of the first backup since the last restore or rollback; None if all backups are of one history.
 
     Args:
         backups: The complete backups of one owner, oldest first.
     """
-    starts = [later.time for earlier, later in pairwise(backups) if earlier.timeline != later.timeline]
+    starts = [later.time for earlier, later in pairwise(backups) if earlier.history != later.history]
     return starts[-1] if starts else None
 
 
@@ -279,7 +282,7 @@ def possibly_later_backup(latest: Snapshot, snapshots: Sequence[Snapshot], now: 
         return None
     last = past[-1]
     if latest.time > now:
-        return last if last.timeline != latest.timeline else None
+        return last if last.history != latest.history else None
     return last if last.time > latest.completed_at else None
 
 

@@ -22,7 +22,7 @@ from swarmbook.record.sequence import Headers, missing_runs, order_problems, rea
 
 
 @dataclass(frozen=True)
-class HistoryAudit:
+class AuditOfAllRuns:
     """The audit of all runs of a cluster: a report for each run, and any inconsistencies between the runs."""
 
     folder: str
@@ -68,7 +68,7 @@ def audit_all(
     cluster: str | None = None,
     second_approver: bool = False,
     in_store: bool = False,
-) -> HistoryAudit:
+) -> AuditOfAllRuns:
     """Audit every run in ``runs/CLUSTER``, and their order.
 
     A killed run has no signature. It is accepted if a later trusted run recorded the hash of the killed run's last
@@ -89,7 +89,7 @@ def audit_all(
         )
     policy = policy_for(runs[0], root, signers=named, cluster=cluster)
     policy = replace(
-        policy, second_approver=second_approver, whole_history=True, in_store=in_store, first_uses=first_uses(folder)
+        policy, second_approver=second_approver, all_runs=True, in_store=in_store, first_uses=first_uses(folder)
     )
     reports = [audit_against(run, replace(policy, run=run.name)) for run in runs]
     headers = read_headers(runs)
@@ -111,7 +111,7 @@ def audit_all(
             for run in journal.heads()
             if not (folder / run).is_dir()
         ]
-    return HistoryAudit(str(folder), tuple(reports), tuple(findings))
+    return AuditOfAllRuns(str(folder), tuple(reports), tuple(findings))
 
 
 def _read_intact_chain(run: Path) -> Chain | None:

@@ -145,7 +145,7 @@ def check_previous_runs(folder: Path, chain: Chain, policy: Policy) -> str:
     if not links:
         return "none: the first run of its cluster"
     # Releases up to 0.3.0 could link to a run that was still open, and therefore not copied with the others.
-    if policy.in_runs_folder or (policy.whole_history and "follows" in chain.run):
+    if policy.in_runs_folder or (policy.all_runs and "follows" in chain.run):
         return "; ".join(_check_link(folder.resolve().parent, link) for link in links)
     return f"{links[0].get('run')}, not available for comparison"
 

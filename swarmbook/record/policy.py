@@ -24,7 +24,7 @@ class Policy:
         signers: The allowed_signers files that apply.
         signers_given: Whether the auditor supplied the allowed_signers file. If so, that file must list every approver.
         second_approver: Someone other than the operator must have signed the plan.
-        whole_history: All runs of the cluster are audited, so every linked run must be beside the folder.
+        all_runs: All runs of the cluster are audited, so every linked run must be beside the folder.
         in_store: The runs come from a store, which must also have the runs of other computers.
         first_uses: The first run that used each approval for one run; None to look it up beside the folder.
         trusted_keys: Collects the keys that ``signers`` have accepted, for the other runs of one history; None to look
@@ -38,7 +38,7 @@ class Policy:
     signers: tuple[Path, ...] = ()
     signers_given: bool = False
     second_approver: bool = False
-    whole_history: bool = False
+    all_runs: bool = False
     in_store: bool = False
     first_uses: Mapping[str, str] | None = None
     trusted_keys: dict[tuple[str, str], SignatureInfo] | None = None

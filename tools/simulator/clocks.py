@@ -37,7 +37,7 @@ def restore_with_a_wrong_clock(seed: int, size: int) -> bool:
     segment = Segment(
         "logs",
         _time(_DURATION_S),
-        history="u",
+        cluster_uuid="u",
         source="7-7",
         span=(0, committed[-1]),
         since=_time(0),

@@ -7,7 +7,7 @@ import random
 from dataclasses import dataclass, field
 
 from swarmbook.agent.election import ElectionRow, ElectionState, MemberId
-from swarmbook.agent.history import DatadirCondition, DatadirState, Fork, Position
+from swarmbook.agent.positions import DatadirCondition, DatadirState, Fork, Position
 from swarmbook.agent.startup import Report, StartupOrders, State, View
 
 

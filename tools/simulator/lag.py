@@ -122,7 +122,7 @@ class LagSchedule:
             synced=not member.suspended,
             position=member.position,
             stalled_s=member.stalled_s,
-            recent_positions=tuple(member.positions[-stalls.POSITION_HISTORY_S :]),
+            recent_positions=tuple(member.positions[-stalls.POSITION_WINDOW_S :]),
             holds_locks=dumping,
             blocked=dumping and self._queue(member) > 0,
             suspended=member.suspended,

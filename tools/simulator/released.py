@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from swarmbook.agent.election import ElectionRow
-from swarmbook.agent.history import DatadirCondition
+from swarmbook.agent.positions import DatadirCondition
 from swarmbook.agent.stalls import Progress, Remedy
 from swarmbook.agent.startup import Action, Decision, Report, State
 from tools.simulator.galera import Member

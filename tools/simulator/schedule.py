@@ -9,8 +9,8 @@ from dataclasses import replace
 from swarmbook.agent import election, stalls, startup
 from swarmbook.agent.client import LOCK_TIMEOUT_S
 from swarmbook.agent.election import ElectionRow, MemberId, Observation
-from swarmbook.agent.history import DatadirCondition, DatadirState, Position
 from swarmbook.agent.peers import TIMEOUT_S
+from swarmbook.agent.positions import DatadirCondition, DatadirState, Position
 from swarmbook.agent.startup import Action, Decision, Report, StartupOrders, State
 from swarmbook.agent.supervisor import MAX_AGENT_TIMEOUTS
 from swarmbook.phases.recovery import decide

@@ -55,7 +55,7 @@ class Source(Protocol):
         """Run a script on the member's files and stream its output, or raise :func:`unreadable_logs_error`."""
 
 
-def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int, timeline: str) -> list[Coverage]:
+def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int, history: str) -> list[Coverage]:
     """Return the backups from which the archived logs can be replayed, oldest first.
 
     The list is empty if none is usable.
@@ -64,9 +64,9 @@ def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int, 
         coverages: All backups of the cluster, oldest first.
         log: The cluster's position.
         days: The parameter ``archive_days``.
-        timeline: The timeline that the cluster continues.
+        history: The ID of the history that the cluster continues.
     """
-    own = [each for each in coverages if (each.base.timeline, each.source) == (timeline, log.source)]
+    own = [each for each in coverages if (each.base.history, each.source) == (history, log.source)]
     highest = max(log.used, log.number)
     if not own or own[-1].end > highest:
         return []
@@ -77,7 +77,7 @@ def base_backups(coverages: Sequence[Coverage], log: BinlogPosition, days: int, 
 
 def record_rollback(restic: Restic, template: Segment, log: BinlogPosition, chain: int) -> None:
     """Begin a chain with an empty segment, because a rollback may be undetectable once the cluster has committed more."""
-    segment = replace(template, history=log.history, source=log.source, chain=chain)
+    segment = replace(template, cluster_uuid=log.cluster_uuid, source=log.source, chain=chain)
     restic.save(segment.cluster, tags_of(segment), SEGMENT_FILE, lambda write: write(empty_tar()))
 
 
@@ -130,7 +130,7 @@ class ArchiveRun:
         log = self.log
         index = self._index(since)
         chain = max(self.coverages[-1].base.chain, 1)
-        bare = replace(self.template, time=_now(), history=log.history, source=log.source, chain=chain)
+        bare = replace(self.template, time=_now(), cluster_uuid=log.cluster_uuid, source=log.source, chain=chain)
         # The first segment of a run carries the commit index. Store that segment even if there are no new commits,
         # because its index proves that nothing was committed in that time.
         head = replace(
@@ -198,7 +198,7 @@ class ArchiveRun:
             with contextlib.suppress(WorldError):
                 # Subtract one second. An index file is last modified when its last sample is written, which can be up
                 # to a second before the end of the time that the file covers.
-                self.source.stream_output(node, stream_index_command(self.log.history, since - 1), collect)
+                self.source.stream_output(node, stream_index_command(self.log.cluster_uuid, since - 1), collect)
             return bytes(text[: text.rfind(b"\n") + 1])
 
         return read_index(b"".join(map(lines, self.members)), (since, self.log.now))

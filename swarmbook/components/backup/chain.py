@@ -13,7 +13,7 @@ from typing import Any
 from swarmbook.components.backup.logs import BinlogPosition, Member, binlogs_probe, fingerprint_probe
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import last_seqno_of, missing_spans
-from swarmbook.model.snapshots import Snapshot, timeline_of
+from swarmbook.model.snapshots import Snapshot, history_id
 from swarmbook.ssh.probe import Probe
 
 #: Runs a probe against the member on a node.
@@ -27,19 +27,19 @@ class Chain:
     """The chain to which the cluster's next backup or segment belongs.
 
     Args:
-        number: See :func:`~swarmbook.model.snapshots.timeline_of`.
+        number: See :func:`~swarmbook.model.snapshots.history_id`.
         rollback: The evidence that the cluster has left the archive's latest chain; empty if there is none.
         is_proven: A member has the last archived transaction, with the same contents.
     """
 
-    history: str
+    cluster_uuid: str
     number: int = 1
     rollback: str = ""
     is_proven: bool = False
 
     @property
-    def timeline(self) -> str:
-        return timeline_of(self.history, self.number)
+    def history(self) -> str:
+        return history_id(self.cluster_uuid, self.number)
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,7 @@ def head_of(contents: Contents, owner: str, log: BinlogPosition) -> Head:
     segments = [
         segment
         for segment in contents.segments
-        if (segment.owner, segment.history, segment.source) == (owner, log.history, log.source)
+        if (segment.owner, segment.cluster_uuid, segment.source) == (owner, log.cluster_uuid, log.source)
     ]
     entries = [
         (max(segment.chain, 1), segment.span[1] if segment.span else 0, segment.fingerprint) for segment in segments
@@ -73,7 +73,7 @@ def head_of(contents: Contents, owner: str, log: BinlogPosition) -> Head:
     entries += [
         (max(backup.chain, 1), last_seqno_of(backup, log.source) or 0, backup.fingerprint)
         for backup in contents.snapshots
-        if backup.complete and (backup.owner, backup.history) == (owner, log.history)
+        if backup.complete and (backup.owner, backup.cluster_uuid) == (owner, log.cluster_uuid)
     ]
     chain, last, _ = max(entries, default=(1, 0, ""))
     fingerprints = {number: fingerprint for own, number, fingerprint in entries if own == chain and fingerprint}
@@ -100,8 +100,8 @@ def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
     elif fingerprint and fingerprint != head.fingerprint:
         rollback = _describe_difference(log, head.fingerprinted)
     else:
-        return Chain(log.history, head.chain, is_proven=bool(fingerprint))
-    return Chain(log.history, head.chain + 1, rollback)
+        return Chain(log.cluster_uuid, head.chain, is_proven=bool(fingerprint))
+    return Chain(log.cluster_uuid, head.chain + 1, rollback)
 
 
 def _describe_difference(log: BinlogPosition, number: int) -> str:
@@ -111,7 +111,7 @@ def _describe_difference(log: BinlogPosition, number: int) -> str:
 def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owner: str, log: BinlogPosition) -> Chain:
     """Compare the end of the archive with the first member whose logs reach back that far."""
     if not log.on:
-        return Chain(log.history)
+        return Chain(log.cluster_uuid)
     head = head_of(contents, owner, log)
 
     def in_cluster(number: int) -> str:
@@ -119,7 +119,7 @@ def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owne
 
     for number, archived in head.before_gaps:
         if in_cluster(number) not in ("", archived):
-            return Chain(log.history, head.chain + 1, _describe_difference(log, number))
+            return Chain(log.cluster_uuid, head.chain + 1, _describe_difference(log, number))
     return choose_chain(head, log, in_cluster(head.fingerprinted))
 
 

@@ -35,7 +35,7 @@ class BinlogPosition:
     Args:
         on: Whether the member writes a binary log, with GTIDs that all members agree on. Otherwise the other fields are
             empty.
-        history: The Galera cluster UUID.
+        cluster_uuid: The Galera cluster UUID.
         source: Domain and server of the GTIDs.
         number: The number of the last transaction in its log.
         folder: Where the logs are in its container.
@@ -47,7 +47,7 @@ class BinlogPosition:
     """
 
     on: bool
-    history: str = ""
+    cluster_uuid: str = ""
     source: str = ""
     number: int = 0
     folder: str = ""
@@ -140,15 +140,15 @@ def parse_position(facts: Facts) -> BinlogPosition | None:
         return BinlogPosition(False) if "on" in values else None
     if not values["wsrep_cluster_state_uuid"]:  # The member has not joined a cluster yet.
         return None
-    history = values["wsrep_cluster_state_uuid"]
+    cluster_uuid = values["wsrep_cluster_state_uuid"]
     folder, _, _ = values["log"].rpartition("/")
-    if not _UUID.fullmatch(history) or not _PATH_PATTERN.fullmatch(folder):
-        raise ValueError(f"invalid cluster UUID or log folder: {line(history)!r}, {line(folder)!r}")
+    if not _UUID.fullmatch(cluster_uuid) or not _PATH_PATTERN.fullmatch(folder):
+        raise ValueError(f"invalid cluster UUID or log folder: {line(cluster_uuid)!r}, {line(folder)!r}")
     last_seen = parse_target(values["seen"])
     domain = int(last_seen.source.partition("-")[0])
     return BinlogPosition(
         on=True,
-        history=history,
+        cluster_uuid=cluster_uuid,
         source=last_seen.source,
         number=highest_seqno(values["written"], domain),
         folder=folder,
@@ -301,16 +301,16 @@ def stream_logs_command(folder: str, names: Sequence[str]) -> Script:
     return sh("tar --create --file=- --directory @{folder} @{names}", folder=folder, names=names)
 
 
-def stream_index_command(history: str, since: int) -> Script:
+def stream_index_command(cluster_uuid: str, since: int) -> Script:
     """Build the command that streams a member's commit index. A member without an index prints nothing.
 
     Args:
-        history: The Galera cluster UUID.
+        cluster_uuid: The Galera cluster UUID.
         since: Files that were last written before this time, in seconds since 1970, are skipped.
     """
     return sh(
         "{ [ ! -d @{folder} ] || find @{folder} -type f -name @{name} -newermt @{since} -exec cat {} +; }",
         folder=str(FOLDER),
-        name=f"{history}.*",
+        name=f"{cluster_uuid}.*",
         since=f"@{since}",
     )

@@ -42,7 +42,7 @@ class BackupMetric(str, Enum):
 def archive_metrics(coverages: Sequence[Coverage]) -> dict[BackupMetric, datetime]:
     """Return the latest point that can be restored, and the latest time that a gap or a rollback affects.
 
-    ``coverages`` are the recent backups of the cluster's timeline, oldest first. The second time is 1970 if none.
+    ``coverages`` are the recent backups of the cluster's history, oldest first. The second time is 1970 if none.
     """
     last = coverages[-1]
     gaps = [datetime.fromtimestamp(0, timezone.utc)]

@@ -142,7 +142,7 @@ def _require_continuity(
         seen=actual,
         next=(
             "choose a point after a later backup; or, for an earlier point, "
-            f"repeat the restore with --to {plan.source}-{part.after}@{plan.base.timeline[:8]}"
+            f"repeat the restore with --to {plan.source}-{part.after}@{plan.base.history[:8]}"
         ),
         code=Code.MOMENT_BEHIND_GAP,
     )

@@ -118,7 +118,7 @@ def _probe(client: Sequence[str], sql: str, seed: str) -> Probe[Sample]:
 
 def can_replay(backup: Snapshot, log: BinlogPosition) -> bool:
     """Tell whether binary logs can lead from a backup to a member's position."""
-    return log.number > 0 and backup.history == log.history and last_seqno_of(backup, log.source) is not None
+    return log.number > 0 and backup.cluster_uuid == log.cluster_uuid and last_seqno_of(backup, log.source) is not None
 
 
 def sample_member(ask: Callable[[Probe[Sample]], Sample], client: Sequence[str], log: BinlogPosition) -> Sample:

@@ -259,7 +259,7 @@ class Scheduler:
                 schedule.repository, self._login.reveal(), schedule.wait_s, schedule.ca
             )
         match state := self.ask(schedule.node, _STATE_PROBE):
-            case [[writable, history], [_, "Synced" | "Donor/Desynced"]] if log := self._position():
+            case [[writable, cluster_uuid], [_, "Synced" | "Donor/Desynced"]] if log := self._position():
                 pass
             case _:
                 raise WorldError(
@@ -282,11 +282,11 @@ class Scheduler:
             record_rollback(shard, template, log, chain.number)
         contents = contents.until(now)
         own_backups = [each for each in contents.snapshots if each.complete and each.owner == owner]
-        backups = [each for each in own_backups if each.timeline == (chain.timeline if log.on else history)]
+        backups = [each for each in own_backups if each.history == (chain.history if log.on else cluster_uuid)]
         coverages = coverage_of(
             [each for each in backups if each.time >= since] or backups[-1:], contents.segments, owner
         )
-        bases = base_backups(coverages, log, schedule.archive_days, chain.timeline) if log.on else []
+        bases = base_backups(coverages, log, schedule.archive_days, chain.history) if log.on else []
         last = backups[-1] if backups and (bases or not log.on) else None
         segments = bases[-1].segments if bases else ()
         self._publish(last, segments[-1] if segments else None, contents.test_restore_times)

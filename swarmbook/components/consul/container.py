@@ -32,7 +32,7 @@ class ConsulContainer(BaseAdapter):
     """A container with an agent's files. It is also the transport adapter for that agent's API.
 
     Args:
-        history: The list to which each command and API request is appended.
+        requests: The list to which each command and API request is appended.
         network_of: Another container, whose loopback interface this container shares.
     """
 
@@ -43,13 +43,13 @@ class ConsulContainer(BaseAdapter):
         files: Mapping[str, str | bytes],
         node: str,
         *,
-        history: list[str],
+        requests: list[str],
         network_of: ConsulContainer | None,
     ) -> None:
         super().__init__()
         self._containers = Containers(engine)
         self._node = node
-        self._history = history
+        self._requests = requests
         spec = ContainerSpec(
             image,
             labels={},
@@ -65,7 +65,7 @@ class ConsulContainer(BaseAdapter):
 
     def run(self, script: str) -> str:
         """Run a shell script and return its output. Raise WorldError if the script fails."""
-        self._history.append(script)
+        self._requests.append(script)
         result = self._containers.run(self._id, ["sh", "-c", script])
         if not result.ok:
             raise WorldError(f"exit code {result.exit}", seen=result.output.strip()[-1000:])
@@ -85,7 +85,7 @@ class ConsulContainer(BaseAdapter):
 
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
         request_line = f"{request.method} {request.path_url}"
-        self._history.append(request_line)
+        self._requests.append(request_line)
         # Use HTTP/1.0, which has no chunked responses and closes the connection after one response.
         headers = {**request.headers, "Host": self._node, "Accept-Encoding": "identity", "Connection": "close"}
         body = request.body.decode() if isinstance(request.body, bytes) else str(request.body or "")

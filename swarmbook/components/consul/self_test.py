@@ -64,13 +64,13 @@ def ensure_tested(engine: Engine, image: str, timeout_s: int) -> None:
             version=tuple(map(int, version.split("."))),
             image=image,
         )
-        history: list[str] = []
+        requests: list[str] = []
         # The self-test is not recorded: its requests would be stored with their headers and bodies.
-        with _agent_containers(Engine(engine.client, engine.name), image, desired, history) as agents:
+        with _agent_containers(Engine(engine.client, engine.name), image, desired, requests) as agents:
             try:
                 _run_tests(book, desired, agents)
             except (WorldError, LookupError, TypeError, ValueError, AttributeError) as error:
-                raise _self_test_error(version, history[-1], error) from None
+                raise _self_test_error(version, requests[-1], error) from None
     tag_image(engine, image, passed)
 
 
@@ -97,14 +97,14 @@ def _temporary_book(timeout_s: int) -> Iterator[Book]:
 
 @contextlib.contextmanager
 def _agent_containers(
-    engine: Engine, image: str, desired: DesiredConsul, history: list[str]
+    engine: Engine, image: str, desired: DesiredConsul, requests: list[str]
 ) -> Iterator[dict[str, ConsulContainer]]:
     agents: dict[str, ConsulContainer] = {}
     with contextlib.ExitStack() as cleanup:
         for name in _ADDRESSES:
             files = _agent_files(desired, name)
             first = next(iter(agents.values()), None)
-            agents[name] = ConsulContainer(engine, image, files, name, history=history, network_of=first)
+            agents[name] = ConsulContainer(engine, image, files, name, requests=requests, network_of=first)
             cleanup.callback(agents[name].close)
         yield agents
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
-from swarmbook.agent.history import Position
+from swarmbook.agent.positions import Position
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.firewall.ports import port_owner_script

@@ -166,8 +166,8 @@ def stored_rows(server: Server, table: SchemaObject) -> tuple[dict[str, Column],
 def has_rows(server: Server, table: SchemaObject) -> bool:
     """Tell whether a table exists and has current or historical rows."""
     kind = table_type(server, table)
-    history = "FOR SYSTEM_TIME ALL" if kind == "SYSTEM VERSIONED" else ""
-    return bool(kind and server.rows(f"SELECT 1 FROM {table.quoted} {history} LIMIT 1"))  # noqa: S608 - quoted
+    all_versions = "FOR SYSTEM_TIME ALL" if kind == "SYSTEM VERSIONED" else ""
+    return bool(kind and server.rows(f"SELECT 1 FROM {table.quoted} {all_versions} LIMIT 1"))  # noqa: S608 - quoted
 
 
 def database_collation(server: Server, database: str) -> str:

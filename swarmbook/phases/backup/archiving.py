@@ -65,7 +65,9 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         contents = contents_of(book, days=book.params.archive_days) or Contents()
         node, log = first_caught_up(book, members)
         members = {node: replace(members[node], log=log)} | {
-            name: member for name, member in members.items() if name != node and member.log.history == log.history
+            name: member
+            for name, member in members.items()
+            if name != node and member.log.cluster_uuid == log.cluster_uuid
         }
         source = SshLogSource(book, members)
         chain = find_chain(source.ask, members, contents, owner_of(book), log)
@@ -95,7 +97,7 @@ def _base_backups(book: Book, contents: Contents, log: BinlogPosition, chain: Ch
     # A backup that is dated in the future is used only if there is no other.
     for backups in (contents.until(datetime.now(timezone.utc)).snapshots, contents.snapshots):
         coverages = coverage_of(backups, contents.segments, owner_of(book))
-        if usable := base_backups(coverages, log, book.params.archive_days, chain.timeline):
+        if usable := base_backups(coverages, log, book.params.archive_days, chain.history):
             return usable
     raise OutOfOrder(
         "the cluster was rolled back, so the archive requires a new base backup"

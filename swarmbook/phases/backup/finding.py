@@ -63,7 +63,7 @@ def find_statements(
             return
         if segment.span and segment not in skipped:
             new = missing_spans(
-                (each for each in searched if each.timeline == segment.timeline), segment.span[0] - 1, segment.span[1]
+                (each for each in searched if each.history == segment.history), segment.span[0] - 1, segment.span[1]
             )
             matches = _search(restic, segment, spans=new, text=_normalize(text), most=most, since=since) if new else []
             searched.append(segment)
@@ -94,7 +94,7 @@ def _search(
                 ),
                 _MAX_STATEMENT_CHARS,
             ),
-            str(RecoveryTarget(None, segment.source, statement.number - 1, segment.timeline[:8])),
+            str(RecoveryTarget(None, segment.source, statement.number - 1, segment.history[:8])),
         )
         for statement in reversed(matches)
     ]

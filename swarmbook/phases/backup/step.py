@@ -377,7 +377,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str, contents
         # backup began.
         _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
         source = Member(container, log)
-        others = {name: other for name, other in members.items() if other.log.history == log.history}
+        others = {name: other for name, other in members.items() if other.log.cluster_uuid == log.cluster_uuid}
         chain = find_chain(ask, others | {node: source}, contents, owner_of(book), log)
         replicated = cluster_replicated_gtids(members)
         metadata = replace(template, source=log.source, replicated_gtids=replicated, chain=chain.number)

@@ -308,7 +308,7 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
 
 def _describe_latest(samples: Mapping[str, Sequence[Sample]]) -> str:
     return "; ".join(
-        f"{node}: {history[-1].state or 'no answer'}, component size {history[-1].size}"
-        for node, history in samples.items()
-        if history
+        f"{node}: {node_samples[-1].state or 'no answer'}, component size {node_samples[-1].size}"
+        for node, node_samples in samples.items()
+        if node_samples
     )

@@ -84,8 +84,8 @@ def recovery_time(samples: Mapping[str, Sequence[Sample]], at: float) -> float |
         1.5
     """
     latest = 0.0
-    for history in samples.values():
-        after = [sample for sample in history if sample.at >= at]
+    for node_samples in samples.values():
+        after = [sample for sample in node_samples if sample.at >= at]
         if not after or not after[-1].is_fully_synced(len(samples)):
             return None
         unhealthy = [number for number, sample in enumerate(after) if not sample.is_fully_synced(len(samples))]

@@ -2,7 +2,7 @@
 
 This module does no I/O.
 
-The rule is :func:`swarmbook.agent.history.choose_bootstrap_member`, which the members themselves follow. This module adds what only the
+The rule is :func:`swarmbook.agent.positions.choose_bootstrap_member`, which the members themselves follow. This module adds what only the
 control host knows: the positions that swarmbook recorded while the members were serving.
 """
 
@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.agent.history import (
+from swarmbook.agent.positions import (
     NO_POSITION,
     DatadirCondition,
     DatadirState,

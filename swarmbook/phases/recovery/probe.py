@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from swarmbook.agent.history import NO_POSITION, UUID, read_forks, read_position
+from swarmbook.agent.positions import NO_POSITION, UUID, read_forks, read_position
 from swarmbook.agent.startup import HOLD_REASON
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder

@@ -33,7 +33,7 @@ def install_datadir(book: Book, node: str, mark: str, reached: str, gtid: str, b
         gtid: The last GTIDs in the data, after which a standby resumes replication. Empty if unknown.
         backup_uuid: The cluster UUID of the backup.
     """
-    history = str(uuid.uuid1())
+    cluster_uuid = str(uuid.uuid1())
     # Write the marker last, so that phase 27 starts over after an interruption.
     book.fleet[node].run(
         sh(
@@ -47,9 +47,9 @@ echo @{backup_uuid} > @{uuid_file}
 mv -T @{new} data && echo @{mark} > restored.new && sync -f restored.new && mv -T restored.new @{restored}""",
             folder=data_folder(book.params),
             new=STAGING_DIR,
-            state=_GRASTATE.format(uuid=history),
+            state=_GRASTATE.format(uuid=cluster_uuid),
             user=MYSQL_UID,
-            mark=f"{mark} {history}:0",
+            mark=f"{mark} {cluster_uuid}:0",
             reached=reached,
             to=REPLAYED_TO_FILE,
             gtid=gtid,

@@ -271,7 +271,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                     mark=mark,
                     reached=str(reached) if reached else "",
                     gtid=gtid,
-                    backup_uuid=snapshot.history,
+                    backup_uuid=snapshot.cluster_uuid,
                 )
 
     def verify(self, wanted: DesiredRestore, seen: RestoreState) -> list[Check]:

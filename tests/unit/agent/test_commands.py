@@ -17,7 +17,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.agent import peers, publisher
-from swarmbook.agent.history import DatadirCondition, DatadirState, Position
+from swarmbook.agent.positions import DatadirCondition, DatadirState, Position
 from swarmbook.agent.stalls import Progress
 from swarmbook.agent.startup import Decision, Report, State
 from swarmbook.agent.status import Status

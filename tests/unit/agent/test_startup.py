@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.agent import datadir
-from swarmbook.agent.history import DatadirCondition, DatadirState, Position, diverged, read_forks
+from swarmbook.agent.positions import DatadirCondition, DatadirState, Position, diverged, read_forks
 from swarmbook.agent.processes import StartFailed
 from swarmbook.agent.settings import Settings, read_settings
 from swarmbook.agent.startup import OPERATOR, Action, Report, StartupOrders, State, decide

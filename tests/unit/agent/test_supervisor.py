@@ -16,7 +16,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook.agent import bootstrap, datadir, ist_receiver, paths, peers, settings, supervisor
-from swarmbook.agent.history import NO_POSITION, DatadirCondition, DatadirState, Position
+from swarmbook.agent.positions import NO_POSITION, DatadirCondition, DatadirState, Position
 from swarmbook.agent.processes import ServerExited, StartFailed, StopRequested
 from swarmbook.agent.startup import Report, State
 from tests.unit.power_cuts import Disk, restore

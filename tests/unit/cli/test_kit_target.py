@@ -35,7 +35,9 @@ def backup(number, day):
 def archive(first, last):
     since = NOW - timedelta(minutes=1)
     return [
-        Segment("a" * 64, NOW, history=HISTORY, span=(first, last), position=last, since=since, until=NOW, **COMMON)
+        Segment(
+            "a" * 64, NOW, cluster_uuid=HISTORY, span=(first, last), position=last, since=since, until=NOW, **COMMON
+        )
     ]
 
 

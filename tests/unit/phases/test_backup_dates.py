@@ -19,10 +19,10 @@ NOW = datetime.now(timezone.utc)
 OWNER = "lab/galera"
 
 
-def backup(seqno, *, days, history="a"):
-    name = f"{history}{seqno}"
+def backup(seqno, *, days, cluster_uuid="a"):
+    name = f"{cluster_uuid}{seqno}"
     date = NOW + timedelta(days=days)
-    return Snapshot(name, date, "lab", "galera", position=f"{history}:{seqno}", complete=True, token=name)
+    return Snapshot(name, date, "lab", "galera", position=f"{cluster_uuid}:{seqno}", complete=True, token=name)
 
 
 class Repository:
@@ -100,7 +100,7 @@ def test_a_backup_from_the_future_neither_counts_as_the_new_backup_nor_displaces
     [
         ([backup(10, days=0), backup(9, days=1)], "a10"),
         ([backup(10, days=-900), backup(9, days=-1)], "a10"),
-        ([backup(10, days=-2), backup(3, days=-1, history="b")], "b3"),
+        ([backup(10, days=-2), backup(3, days=-1, cluster_uuid="b")], "b3"),
         ([replace(backup(10, days=-2), token=""), backup(3, days=-1)], "a3"),
     ],
     ids=["clock was ahead", "clock is behind", "after a restore", "position from 0.1.0"],
@@ -113,13 +113,15 @@ def test_the_latest_backup_has_the_most_commits_of_the_latest_history(snapshots,
     ("snapshots", "other"),
     [
         pytest.param([backup(10, days=-2), backup(9, days=-1)], "a9", id="rolled back"),
-        pytest.param([backup(3, days=-1, history="b"), backup(9, days=1)], "b3", id="future date, then a restore"),
-        pytest.param([backup(10, days=-2), backup(3, days=-1, history="b"), backup(9, days=1)], "b3", id="reordered"),
+        pytest.param([backup(3, days=-1, cluster_uuid="b"), backup(9, days=1)], "b3", id="future date, then a restore"),
+        pytest.param(
+            [backup(10, days=-2), backup(3, days=-1, cluster_uuid="b"), backup(9, days=1)], "b3", id="reordered"
+        ),
         pytest.param([backup(10, days=-1), backup(9, days=1)], None, id="old backup with a future date"),
         pytest.param([backup(9, days=-1), backup(10, days=1)], None, id="new backup with a future date"),
         pytest.param([backup(9, days=1)], None, id="only future dates"),
         pytest.param([backup(9, days=-2), backup(9, days=-1)], None, id="idle"),
-        pytest.param([backup(10, days=-2), backup(3, days=-1, history="b")], None, id="after a restore"),
+        pytest.param([backup(10, days=-2), backup(3, days=-1, cluster_uuid="b")], None, id="after a restore"),
         pytest.param([replace(backup(10, days=-1), seconds=3600), backup(9, days=-0.99)], None, id="overlapping"),
         pytest.param([backup(10, days=-2), replace(backup(9, days=-1), cluster="other")], None, id="another cluster"),
     ],

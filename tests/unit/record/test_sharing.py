@@ -8,7 +8,7 @@ from swarmbook.base.codes import Code
 from swarmbook.record import signing
 from swarmbook.record.audit_all import audit_all
 from swarmbook.record.chain import links_of, read_header
-from swarmbook.record.history import ALTERED, MISSING, NOT_STORED, VERIFIED, read_history
+from swarmbook.record.past_runs import ALTERED, MISSING, NOT_STORED, VERIFIED, read_past_runs
 from swarmbook.record.sharing import RunningMark
 from swarmbook.record.signing import SigningKey
 from swarmbook.record.store import copy_runs
@@ -39,16 +39,16 @@ def test_a_local_copy_does_not_hide_a_removal_from_the_store(cluster, recorded, 
     copy_runs(home / "runs/lab", store, 60)
     unfinished_upload = shutil.copytree(home / "store/lab" / FIRST, home / "store/lab" / THIRD)
     (unfinished_upload / "ledger.jsonl").unlink()
-    assert [entry.integrity for entry in read_history(home, store=store)] == [VERIFIED] * 2
+    assert [entry.integrity for entry in read_past_runs(home, store=store)] == [VERIFIED] * 2
     shutil.rmtree(home / "store/lab" / removed)
-    assert {entry.folder.name: entry.integrity for entry in read_history(home, store=store)}[removed] == integrity
+    assert {entry.folder.name: entry.integrity for entry in read_past_runs(home, store=store)}[removed] == integrity
 
 
 def test_history_checks_each_signature_of_a_key_that_it_has_already_accepted(cluster, recorded, home):
     runs = [recorded(cluster, f"2026-11-23T15-{minute}-00Z", signing=SigningKey(cluster)) for minute in range(10, 22)]
     for run in runs[1::2]:
         shutil.copy(runs[0] / "manifest.json.sig", run)
-    assert [entry.integrity for entry in read_history(home)] == [VERIFIED, ALTERED] * 6
+    assert [entry.integrity for entry in read_past_runs(home)] == [VERIFIED, ALTERED] * 6
 
 
 def test_history_looks_up_a_key_with_a_validity_period_for_each_run(cluster, recorded, home, monkeypatch):
@@ -62,7 +62,7 @@ def test_history_looks_up_a_key_with_a_validity_period_for_each_run(cluster, rec
         "_ssh_keygen",
         lambda *words, run=signing._ssh_keygen, **options: lookups.append(words[1]) or run(*words, **options),
     )
-    assert [entry.integrity for entry in read_history(home, signers=str(allowed))] == [VERIFIED] * 12
+    assert [entry.integrity for entry in read_past_runs(home, signers=str(allowed))] == [VERIFIED] * 12
     assert lookups.count("verify") == 12
 
 

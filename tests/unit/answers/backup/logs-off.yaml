@@ -8,4 +8,4 @@ answer: |2
    seen	a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef:812
    written	
    wsrep_cluster_state_uuid	a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef
-gives: {"on": false, history: "", source: "", number: 0, folder: ""}
+gives: {"on": false, cluster_uuid: "", source: "", number: 0, folder: ""}

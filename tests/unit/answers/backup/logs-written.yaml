@@ -12,4 +12,4 @@ answer: |2
   oldest
    binlog.000004	[41234-41234-700]
   unlogged
-gives: {"on": true, history: a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef, source: 41234-41234, number: 812, folder: /var/lib/galera/data, now: 1900000000, used: 813, oldest: 700, replicated_gtids: 9-9-4, unlogged: 0}
+gives: {"on": true, cluster_uuid: a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef, source: 41234-41234, number: 812, folder: /var/lib/galera/data, now: 1900000000, used: 813, oldest: 700, replicated_gtids: 9-9-4, unlogged: 0}

@@ -364,7 +364,11 @@ def test_archive_gaps_are_exactly_the_sequence_numbers_that_no_segment_covers(
 
 def test_a_merged_segment_supersedes_only_the_segments_that_it_covers() -> None:
     small = [segment((1, 2), 5, since=at(0)), segment((3, 4), 10, since=at(0)), segment(None, 20, since=at(10))]
-    others = [segment((5, 6), 21), segment((5, 6), 22, since=at(-9)), segment((5, 6), 23, since=NOW, history=OTHER)]
+    others = [
+        segment((5, 6), 21),
+        segment((5, 6), 22, since=at(-9)),
+        segment((5, 6), 23, since=NOW, cluster_uuid=OTHER),
+    ]
     merged, later = segment((3, 9), 30, since=at(0), merged=True), segment((9, 9), 40, since=at(20))
     assert superseded_segments([*small, *others, merged, later]) == small[1:]
 
@@ -493,7 +497,7 @@ def test_a_restore_target_after_a_gap_in_the_archive_is_refused() -> None:
 def test_a_sequence_number_reused_after_a_restore_selects_the_newer_history() -> None:
     """Sequence number 12 occurs twice: in the history before the restore, and in the one after it."""
     restored = base(11, 200, position=f"{OTHER}:1")
-    later = segment((12, 14), until=260, history=OTHER)
+    later = segment((12, 14), until=260, cluster_uuid=OTHER)
     assert parts(plan_to(gtid(13), [*BASES, restored], [*SEGMENTS, later])) == [(11, 13)]
     plan = plan_to(gtid(13), [*BASES, restored], [*SEGMENTS, later])
     assert isinstance(plan, RestorePlan) and plan.base is restored

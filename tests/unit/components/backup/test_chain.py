@@ -21,7 +21,7 @@ from swarmbook.model.pitr import (
     parse_target,
     plan_restore,
 )
-from swarmbook.model.snapshots import Snapshot, timeline_of
+from swarmbook.model.snapshots import Snapshot, history_id
 from swarmbook.params import Params
 from swarmbook.phases.restore.target import describe_omitted
 
@@ -41,7 +41,7 @@ def backup(number, *, hour, chain=1, **fields):
 
 
 def segment(first, last, *, hour, chain=1, **fields):
-    stored = Segment(f"segment-{chain}-{last}", at(hour), "lab", "galera", history=UUID, source="7-7", chain=chain)
+    stored = Segment(f"segment-{chain}-{last}", at(hour), "lab", "galera", cluster_uuid=UUID, source="7-7", chain=chain)
     return replace(stored, **{"span": (first, last), "position": last, "until": at(hour), **fields})
 
 
@@ -86,7 +86,7 @@ def test_the_head_ignores_other_clusters_other_histories_and_incomplete_backups(
     ]
     segments = [
         segment(11, 93, hour=1, cluster="other"),
-        segment(11, 94, hour=1, history="other"),
+        segment(11, 94, hour=1, cluster_uuid="other"),
         segment(11, 95, hour=1, source="8-8"),
         segment(11, 96, hour=1, span=None),
     ]
@@ -125,18 +125,18 @@ def test_entries_of_earlier_releases_belong_to_the_first_chain_and_prove_nothing
     head = head_of(contents, OWNER, position(60))
     continued = choose_chain(head, position(60), "")
     assert continued == Chain(UUID, 1, is_proven=False)
-    assert continued.timeline == contents.snapshots[0].timeline == contents.segments[0].timeline == UUID
+    assert continued.history == contents.snapshots[0].history == contents.segments[0].history == UUID
     assert choose_chain(head, position(29), "").number == 2
 
 
-def test_a_second_rollback_starts_a_third_timeline():
+def test_a_second_rollback_starts_a_third_history():
     backups = [backup(10, hour=0), backup(15, hour=2, chain=2)]
     segments = [segment(11, 30, hour=1, fingerprint="first"), segment(16, 20, hour=3, chain=2, fingerprint="second")]
     head = head_of(Contents(backups, segments), OWNER, position(25))
     assert choose_chain(head, position(25), "second") == Chain(UUID, 2, is_proven=True)
     assert choose_chain(head, position(25), "third").number == 3
     assert choose_chain(head, position(12), "").number == 3
-    assert len({timeline_of(UUID, chain)[:8] for chain in (1, 2, 3)}) == 3
+    assert len({history_id(UUID, chain)[:8] for chain in (1, 2, 3)}) == 3
 
 
 @pytest.mark.parametrize(("fingerprint", "chain"), [("archived", 1), ("other", 2)])
@@ -181,18 +181,18 @@ def test_the_later_chain_is_the_latest_whatever_its_date():
 
 def test_latest_is_refused_if_another_history_has_later_uploads():
     backups = [backup(15, hour=0, position="restored:15"), backup(20, hour=5)]
-    segments = [segment(21, 30, hour=6), segment(16, 90, hour=7, history="restored")]
+    segments = [segment(21, 30, hour=6), segment(16, 90, hour=7, cluster_uuid="restored")]
     assert end_of_archive(backups, segments, OWNER).obstacle is Obstacle.MISDATED
 
 
 def test_a_kit_is_refused_if_only_another_history_has_later_uploads():
     backups = [backup(15, hour=0, position="restored:15"), backup(20, hour=5)]
-    contents = Contents(backups, [segment(16, 90, hour=7, history="restored")])
+    contents = Contents(backups, [segment(16, 90, hour=7, cluster_uuid="restored")])
     with pytest.raises(UsageError):
         kit._end_of_archive(backups[1], contents)
 
 
-def test_a_restore_never_mixes_two_timelines():
+def test_a_restore_never_mixes_two_histories():
     backups = [backup(10, hour=0), backup(15, hour=2, chain=2)]
     discarded = segment(11, 30, hour=1)
     new = segment(16, 60, hour=3, chain=2)
@@ -204,7 +204,7 @@ def test_a_restore_never_mixes_two_timelines():
     assert plan(f"7-7-50@{UUID[:8]}", backups, segments).obstacle is Obstacle.AFTER_THE_END
 
 
-def test_a_gtid_that_only_the_discarded_timeline_has_is_ambiguous():
+def test_a_gtid_that_only_the_discarded_history_has_is_ambiguous():
     backups = [backup(10, hour=0), backup(15, hour=2, chain=2)]
     segments = [segment(11, 30, hour=1)]
     assert plan("7-7-25", backups, segments) == Refusal(Obstacle.AMBIGUOUS, f"7-7-25@{UUID[:8]}")
@@ -219,11 +219,11 @@ def test_latest_is_a_restore_target():
     assert target == RecoveryTarget() and str(target) == "latest"
 
 
-def test_the_end_of_the_archive_names_the_last_transaction_and_its_timeline():
+def test_the_end_of_the_archive_names_the_last_transaction_and_its_history():
     backups = [backup(10, hour=0, chain=2)]
     segments = [segment(11, 20, hour=1, chain=2), segment(21, 30, hour=2, chain=2)]
     end = parse_target(end_of_archive(backups, segments, OWNER))
-    assert end == RecoveryTarget(source="7-7", number=30, history=timeline_of(UUID, 2)[:8])
+    assert end == RecoveryTarget(source="7-7", number=30, history=history_id(UUID, 2)[:8])
     assert replayed(plan("latest", backups, segments)) == segments
 
 
@@ -276,7 +276,7 @@ def test_a_plain_restore_counts_the_archived_commits_that_it_omits():
         (backup(10, hour=0), [segment(11, 20, hour=1, chain=2)]),
         (backup(10, hour=0, gtid="", source=""), []),
     ],
-    ids=["no segments", "idle", "another timeline", "no binary logs"],
+    ids=["no segments", "idle", "another history", "no binary logs"],
 )
 def test_a_plain_restore_omits_nothing_without_later_commits(base, segments):
     assert describe_omitted(base, Contents([base], segments)) == ""

@@ -73,7 +73,7 @@ def backup_at(name, days, number):
 
 
 def segment_of(name, days, first, last):
-    return replace(segment(name, days), history=HISTORY, source="7-7", span=(first, last), position=last)
+    return replace(segment(name, days), cluster_uuid=HISTORY, source="7-7", span=(first, last), position=last)
 
 
 def test_forged_timestamps_and_sequence_numbers_do_not_stop_archiving():

@@ -93,7 +93,7 @@ def test_an_old_backup_with_a_later_date_hides_no_shard(home, repository):
     fill_repository(home / "db", 12, 4, timedelta(hours=12))
     contents = repository.contents()
     first = contents.snapshots[0]
-    most_commits = replace(first, position=f"{first.history}:1000", token="most-commits")
+    most_commits = replace(first, position=f"{first.cluster_uuid}:1000", token="most-commits")
     (home / "data").write_text("data")
     for part in (replace(most_commits, complete=False), most_commits):
         tags = ",".join(tags_of(part))

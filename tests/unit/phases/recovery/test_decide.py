@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.agent.history import NO_POSITION
+from swarmbook.agent.positions import NO_POSITION
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.model.change import Action, Change, Word, typed

@@ -15,11 +15,11 @@ from swarmbook.base.markup import tag
 from swarmbook.base.text import format_count
 from swarmbook.model.checks import Table
 from swarmbook.record import page
-from swarmbook.record.history import VERIFIED, Entry
+from swarmbook.record.past_runs import VERIFIED, Entry
 from swarmbook.record.store import is_store_url
 
 
-def history_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
+def past_runs_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
     """Tabulate the runs. ``brief`` shortens the changes and omits the details of the audit, for a terminal."""
     columns = [
         "time (UTC)",
@@ -59,9 +59,9 @@ def history_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
     return Table(columns[:-2], [row[:-2] for row in rows]) if brief else Table(columns, rows)
 
 
-def history_csv(entries: Sequence[Entry]) -> str:
+def past_runs_csv(entries: Sequence[Entry]) -> str:
     """Render the runs as CSV. Text that a spreadsheet would evaluate as a formula gets a leading apostrophe."""
-    table = history_table(entries)
+    table = past_runs_table(entries)
     stream = io.StringIO()
     # In some locales, a spreadsheet also starts a new cell after a semicolon or a tab.
     formula = re.compile(r"""(^|[;\t\n])(?=[\s"]*[-=+@\uff1d\uff0b\uff0d\uff20])""")
@@ -72,11 +72,11 @@ def history_csv(entries: Sequence[Entry]) -> str:
     return "\ufeff" + stream.getvalue()  # Excel requires the byte order mark to read UTF-8
 
 
-def history_html(entries: Sequence[Entry], period: str, folder: Path) -> str:
+def past_runs_html(entries: Sequence[Entry], period: str, folder: Path) -> str:
     """Render the runs as a self-contained page that will be saved in ``folder``."""
     rows = []
     for entry, (time, name, notebooks, *middle, changes, integrity, finding, _) in zip(
-        entries, history_table(entries).rows
+        entries, past_runs_table(entries).rows
     ):
         good = entry.integrity == VERIFIED
         listed = (

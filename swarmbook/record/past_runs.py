@@ -81,7 +81,7 @@ class Entry:
     report: str = ""
 
 
-def read_history(
+def read_past_runs(
     root: Path, cluster: str = "", since: str = "", until: str = "", signers: str | None = None, store: str = ""
 ) -> list[Entry]:
     """Audit the runs between two days or months, inclusive, and return them in order.
@@ -135,7 +135,7 @@ def _cluster_entries(
             expected |= journal.heads().keys()
     problems = order_problems(headers, journal)
     policy = policy_for(parent / "RUN", root, signers=signers, cluster=parent.name if in_store else None)
-    policy = replace(policy, whole_history=True, in_store=in_store, first_uses=first_uses(parent))
+    policy = replace(policy, all_runs=True, in_store=in_store, first_uses=first_uses(parent))
     if not have_validity_periods(policy.signers):
         policy = replace(policy, trusted_keys={})
 
