@@ -33,8 +33,7 @@ from benchmarks.stock_cluster import PROXY_PORT, SERVER_PORT, install_stock_clus
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import consul_name
-from swarmbook.components.workload.connections import login_of
-from swarmbook.components.workload.consul_route import resolve
+from swarmbook.components.workload.connections import login_of, resolve
 from swarmbook.params import load_params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.state.pki import Purpose

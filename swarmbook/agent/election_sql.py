@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from swarmbook.agent import durability
 from swarmbook.agent.client import Client
 from swarmbook.agent.election import OFFERED, ElectionRow, MemberId, Observation
 from swarmbook.agent.log import log
@@ -23,8 +22,25 @@ _STATUS_VARIABLES = (
     "wsrep_last_committed",
     "Threads_connected",
 )
-_VARIABLES = ("read_only", "event_scheduler", "max_connections", durability.FLUSH_VARIABLE)
+FLUSH_VARIABLE = "innodb_flush_log_at_trx_commit"
+#: The value of FLUSH_VARIABLE that flushes the redo log at every commit.
+FLUSH_EACH_COMMIT = "1"
+#: The value of FLUSH_VARIABLE that flushes the redo log once a second.
+FLUSH_EACH_SECOND = "0"
+_VARIABLES = ("read_only", "event_scheduler", "max_connections", FLUSH_VARIABLE)
 _ELECTION_QUERY = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
+
+
+def desired_flush_setting(state: str, current: str) -> str:
+    """Return the correct ``innodb_flush_log_at_trx_commit`` for a ``wsrep_local_state_comment`` and current value.
+
+    A joiner applies thousands of small transactions, and flushing after each would take most of the time. Skipping the
+    flushes is safe: the joiner serves no clients, and after a crash it fetches the lost transactions from the others.
+    """
+    if state.startswith("Joining"):
+        return FLUSH_EACH_SECOND
+    # A joiner keeps its current value until it has caught up.
+    return current if state == "Joined" else FLUSH_EACH_COMMIT
 
 
 @dataclass(frozen=True)
@@ -93,7 +109,7 @@ class ElectionClient:
         state = status["wsrep_local_state_comment"]
         # A former donor is Joined until it has caught up. So is a joiner, but only the donor has wsrep_ready on.
         donor = state == "Donor/Desynced" or (state == "Joined" and status["wsrep_ready"] == "ON")
-        self._update_durability("Donor/Desynced" if donor else state, values.get(durability.FLUSH_VARIABLE, ""))
+        self._update_durability("Donor/Desynced" if donor else state, values.get(FLUSH_VARIABLE, ""))
         view = f"{status['wsrep_gcomm_uuid']} {status['wsrep_cluster_conf_id']}"
         if causal and tables_readable:
             self._causal_view = view
@@ -125,18 +141,14 @@ class ElectionClient:
 
     def _update_durability(self, state: str, current: str) -> None:
         """Set the redo log flush mode, so that commits are durable before the agent reports that the member serves."""
-        desired = durability.desired_value(state, current)
+        desired = desired_flush_setting(state, current)
         # SET GLOBAL returns a row only on error. The error is not logged: the next poll retries in 0.1 s, and notebook
         # 08 reports a value that stays wrong.
-        if (
-            not current
-            or desired == current
-            or self._server.query(f"SET GLOBAL {durability.FLUSH_VARIABLE} = {desired};")
-        ):
+        if not current or desired == current or self._server.query(f"SET GLOBAL {FLUSH_VARIABLE} = {desired};"):
             return
-        if desired == durability.FLUSH_EACH_COMMIT:
+        if desired == FLUSH_EACH_COMMIT:
             self._server.query("FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS;")
-        log(f"set {durability.FLUSH_VARIABLE} to {desired}")
+        log(f"set {FLUSH_VARIABLE} to {desired}")
 
     def claim(self, row: ElectionRow, me: MemberId, why: str) -> None:
         """Make this member the writer, unless the row's writer is in the cluster and has accepted the role."""

@@ -9,18 +9,18 @@ import contextlib
 import math
 import time
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any
 
-from swarmbook.agent import peers
+from swarmbook.agent import datadir, peers
 from swarmbook.agent.catalog import BUCKETS, Catalog, Snapshot
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, Verdict, next_verdict
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, UNCOMPARED
 from swarmbook.agent.stalls import Progress
-from swarmbook.agent.uncompared import Markers
 
 #: Seconds after a build in which the last member may not have read its new index yet.
 _INDEX_BUILD_MARGIN_S = 10.0
@@ -33,6 +33,39 @@ _DISCONNECT_AFTER_S = 30.0
 _BUCKETS_PER_ROUND = 32
 #: The number of names that the status and the metrics list.
 _MAX_LISTED = 10
+#: The number of marker files that a member offers to the others.
+_MAX_SHARED_MARKERS = 10
+_MAX_MARKER_LENGTH = 400
+
+
+class Markers:
+    """One member's files that name the tables whose rows may differ. ``swarmbook verify --deep`` removes them.
+
+    ``safe_ddl.so`` writes such a file on the member that received the statement, and names it after the statement's
+    position. The other members copy it, so that the finding outlives that member's node.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._seen: set[str] = set()
+
+    def read(self) -> dict[str, str]:
+        """Return the contents of each file, by position."""
+        return {file.name: datadir.read(file) for file in self._folder.glob("*") if file.name.isdecimal()}
+
+    def to_share(self, position: int) -> dict[str, str]:
+        """Return the files of the statements that have ended. A statement that fails removes its file."""
+        ended = [(name, text) for name, text in sorted(self.read().items()) if int(name) <= position]
+        return dict(ended[:_MAX_SHARED_MARKERS])
+
+    def copy(self, offers: Iterable[Any]) -> None:
+        """Copy other members' files. Each is copied only once, because an offer may be older than its removal."""
+        self._seen.update(self.read())
+        for offer in offers:
+            for name, text in offer.items() if isinstance(offer, Mapping) else ():
+                if name not in self._seen and name.isascii() and name.isdecimal():
+                    datadir.write(self._folder / name, str(text)[:_MAX_MARKER_LENGTH])
+                    self._seen.add(name)
 
 
 @dataclass(frozen=True)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import sys
 import time
 from dataclasses import replace
 
-from swarmbook.agent import bootstrap, certificates, datadir, ist_receiver, peers, time_zones, vitals
+from swarmbook.agent import bootstrap, certificates, datadir, peers, time_zones, vitals
 from swarmbook.agent.evs_timeouts import MAX_SMALL_GROUP_SIZE
 from swarmbook.agent.paths import DATA, READY_MARKER, REPORT_FILE, ROOT, RUN, SOCKET, STARTING_MARKER, VISIBLE_IN_DNS
 from swarmbook.agent.positions import DatadirCondition, DatadirState, Position
@@ -38,6 +39,23 @@ MAX_AGENT_TIMEOUTS = 3
 #: Seconds that a server gets to leave its group, if it cannot finish its shutdown.
 _LEAVE_TIMEOUT_S = 10.0
 _DISK_FULL_MESSAGE = "No space left on the data disk, or the disk is read-only"
+#: The port on which the server receives an incremental state transfer (IST).
+_IST_PORT = 4568
+
+
+def _ist_sockets(state: str) -> bytes:
+    command = ["ss", "--no-header", "--tcp", "--numeric", "--info", "state", state, "sport", "=", str(_IST_PORT)]
+    return subprocess.run(command, capture_output=True, check=False).stdout
+
+
+def _is_waiting_for_donor() -> bool:
+    """Tell whether the server has requested an IST, and no donor has connected. Galera listens only until then."""
+    return bool(_ist_sockets("listening").strip())
+
+
+def _ist_received_bytes() -> int:
+    """Return the amount that the running IST has received, or 0 if there is none."""
+    return sum(map(int, re.findall(rb"bytes_received:(\d+)", _ist_sockets("connected"))))
 
 
 def _new_uuid() -> str:
@@ -126,7 +144,7 @@ class Supervisor:
         Only the received bytes grow while an IST refills the certification index. Only the seqno grows while the
         appliers work through their queue.
         """
-        progress = (ist_receiver.received_bytes(), me.seqno)
+        progress = (_ist_received_bytes(), me.seqno)
         if progress != self._ist_progress:
             self._ist_progress = progress
             self._decided_at = time.monotonic()
@@ -332,7 +350,7 @@ class Supervisor:
         # A server that has not finished initializing ignores SIGTERM, so it needs SIGKILL.
         stop_signal = signal.SIGTERM if state is State.NON_PRIMARY else signal.SIGKILL
         # A server that waits for its donor's connection leaves the group on SIGTERM, but never exits.
-        timeout_s = _LEAVE_TIMEOUT_S if ist_receiver.is_waiting_for_donor() else self._settings.timeout_s
+        timeout_s = _LEAVE_TIMEOUT_S if _is_waiting_for_donor() else self._settings.timeout_s
         self._processes.stop_server(stop_signal, timeout_s)
         # Kill any state transfer script. Also kill the agent, so that it restarts without state from the old server.
         subprocess.run(["pkill", "-KILL", "--euid", "mysql"], check=False)

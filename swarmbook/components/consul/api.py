@@ -19,7 +19,6 @@ from swarmbook.base.sanitize import sanitize_data
 from swarmbook.base.secrets import Secret
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.consul.equivalents import stock_command
 from swarmbook.model.command import Excerpt, Via
 from swarmbook.model.node import Endpoint
 from swarmbook.model.transcript import Request, Transcript
@@ -33,6 +32,36 @@ T = TypeVar("T")
 _AUTH_HEADER = "X-Consul-Token"
 #: The paths whose responses the record keeps.
 _SAFE_RESPONSE = re.compile(r"kv/swarmbook/verify")
+#: A request's method and path, and its command.
+_STOCK_COMMANDS = {
+    r"PUT kv/(.+)": r"consul kv put \1 -",
+    r"GET kv/(.+)": r"consul kv get \1",
+    r"DELETE kv/(.+)": r"consul kv delete \1",
+    r"PUT acl/bootstrap": "consul acl bootstrap",
+    r"PUT acl/(policy|token)": r"consul acl \1 create",
+    r"PUT acl/(policy|token)/(.+)": r"consul acl \1 update -id \2",
+    r"DELETE acl/(policy|token)/(.+)": r"consul acl \1 delete -id \2",
+    r"GET agent/members": "consul members",
+    r"GET catalog/(nodes|services)": r"consul catalog \1",
+    r"GET operator/raft/configuration": "consul operator raft list-peers",
+    r"GET operator/keyring": "consul keyring -list",
+    r"POST operator/keyring": "consul keyring -install KEY",
+    r"PUT operator/keyring": "consul keyring -use KEY",
+    r"DELETE operator/keyring": "consul keyring -remove KEY",
+}
+
+
+def _stock_command(method: str, path: str) -> str:
+    """Return the ``consul`` command for a request, or an empty string if there is none. It omits the request's body.
+
+    Example:
+        >>> _stock_command("PUT", "kv/colour")
+        'consul kv put colour -'
+    """
+    for pattern, command in _STOCK_COMMANDS.items():
+        if match := re.fullmatch(pattern, f"{method} {path}"):
+            return match.expand(command)
+    return ""
 
 
 class ConsulBusy(WorldError):
@@ -44,7 +73,7 @@ class ConsulUnreachable(WorldError):
 
 
 def _describe_request(node: str, method: str, path: str, *, is_anonymous: bool) -> Request:
-    command = stock_command(method, path)
+    command = _stock_command(method, path)
     note = "   # without a token" if is_anonymous else ""
     text = f"curl -X {method} https://{node}/v1/{path}{note}"
     request = Request(node, text, Via.CONSUL, read_only=method == "GET", quiet=True)

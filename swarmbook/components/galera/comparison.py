@@ -10,18 +10,53 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 
+from swarmbook.agent.paths import UNCOMPARED
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
+from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.digests import TIMED_OUT, MemberDigests, read_contents, read_schemas
-from swarmbook.components.galera.uncompared import find_markers, remove_markers
 from swarmbook.model.checks import Check
-from swarmbook.ssh.probe import line
+from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Facts, Probe, line, number
 
 #: Seconds for which a comparison is repeated while DDL statements interfere with it.
 _RETRY_TIMEOUT_S = 60
 _MAX_LISTED = 10
+_LIST_MARKERS_SCRIPT = """cd @{folder} 2>/dev/null || exit 0
+grep -H '' [0-9]* 2>/dev/null | as marker"""
+
+
+def _markers_folder(book: Book) -> str:
+    return f"{data_folder(book.params)}/{UNCOMPARED.name}"
+
+
+def markers_probe(folder: str) -> Probe[tuple[tuple[int, str], ...]]:
+    """Build a probe for the number of each marker file in the folder, with the table that the file names.
+
+    A member keeps such a file for a schema change that may have given the members different rows.
+    """
+
+    def read(facts: Facts) -> tuple[tuple[int, str], ...]:
+        entries = (entry.partition(":") for entry in facts.get("marker", ()) if entry)
+        return tuple((number(file), table) for file, _, table in entries)
+
+    return Probe(sh(_LIST_MARKERS_SCRIPT, folder=folder), read)
+
+
+def _find_markers(book: Book, tables: Collection[str]) -> set[int]:
+    """Return the members' files for some tables, named as ``database.table``. Without tables, return all files."""
+    probe = markers_probe(_markers_folder(book))
+    by_node = book.fleet.each(lambda host: host.ask(probe, quiet=True), book.params.members())
+    return {file for markers in by_node.values() for file, table in markers if not tables or table in tables}
+
+
+def _remove_markers(book: Book, markers: Collection[int]) -> None:
+    """Remove the files that :func:`_find_markers` returned before a comparison, and their copies. A newer file stays."""
+    if markers:
+        command = sh("rm -f @{paths}", paths=[f"{_markers_folder(book)}/{file}" for file in sorted(markers)])
+        book.fleet.each(lambda host: host.run(command), book.params.members())
 
 
 @dataclass(frozen=True)
@@ -133,8 +168,8 @@ def compare_contents(book: Book, tables: Collection[str] = ()) -> list[Check]:
     If the rows are equal, the members stop reporting these tables as uncompared.
     """
     selected = {f"table {table}" for table in tables}
-    markers = find_markers(book, tables)
+    markers = _find_markers(book, tables)
     checks = _compare(book, "table contents", lambda suspects: read_contents(book, suspects or selected))
     if all(check.ok for check in checks):
-        remove_markers(book, markers)
+        _remove_markers(book, markers)
     return checks

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import re
+import socket
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 
 from swarmbook.base.errors import UsageError
+from swarmbook.base.external_errors import translate_errors
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import published_endpoints
 from swarmbook.components.galera.members import consul_name, endpoint_name, endpoint_service, member_name, service_name
 from swarmbook.components.galera.sql import application_password, container_address_probe
-from swarmbook.components.workload.consul_route import ConsulConnector
-from swarmbook.model.node import Endpoint
+from swarmbook.model.node import Endpoint, Node
 from swarmbook.net.sql import Content, Recording
 from swarmbook.net.tls import FixedHostnameContext
 from swarmbook.ssh.hosts import Host
@@ -20,6 +22,74 @@ from swarmbook.state.pki import Purpose
 from swarmbook.workload.session import Connector, DatabaseError, Login, Session, log_in
 
 _LOOKUP_TIMEOUT_S = 10.0
+_DNS_PORT = 53
+_DNS_TIMEOUT_S = 1.0
+#: No proxy closes the sessions of a member that stops responding, so the client must give up by itself.
+_READ_TIMEOUT_S = 5.0
+#: The fields of RFC 1035: an ID, no flags and one question; the type A and the class IN.
+_QUERY_HEADER = b"\0\1\0\0\0\1\0\0\0\0\0\0"
+_A_RECORD = b"\0\1\0\1"
+
+
+def resolve(host: Host, name: str) -> list[str]:
+    """Return a name's addresses from the Consul agent of a node. The query uses TCP, which SSH can forward."""
+    labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
+    query = _QUERY_HEADER + labels + b"\0" + _A_RECORD
+    with (
+        translate_errors("Consul's DNS does not respond", where=host.name, next="swarmbook status PARAMS"),
+        host.channel_to(host.node.private_address, _DNS_PORT, _DNS_TIMEOUT_S) as channel,
+    ):
+        channel.sendall(len(query).to_bytes(2, "big") + query)
+        stream = channel.makefile("rb")
+        response = stream.read(int.from_bytes(stream.read(2), "big"))
+    answers = int.from_bytes(response[6:8], "big")
+    # Each record has a TTL of four bytes, and then the length of its address.
+    addresses = re.findall(_A_RECORD + rb"....\x00\x04(....)", response[len(query) :], re.DOTALL)
+    return [socket.inet_ntoa(address) for address in addresses[:answers]]
+
+
+class _ConsulConnector:
+    """Resolves a name on one node for every session. ``context`` verifies the certificate against that name."""
+
+    def __init__(
+        self,
+        host: Host,
+        service: str,
+        nodes: Sequence[Node],
+        *,
+        port: int,
+        login: Login,
+        context: FixedHostnameContext,
+        recording: Recording | None = None,
+    ) -> None:
+        self.name = host.name
+        self._host = host
+        self._service = service
+        self._endpoints = {node.private_address: node.reach(port) for node in nodes}
+        self._login = login
+        self._context = context
+        self._recording = recording
+
+    def open(self) -> Session:
+        """Open a session on the first address, as most clients do."""
+        addresses = resolve(self._host, self._service)
+        if not addresses or addresses[0] not in self._endpoints:
+            raise DatabaseError(
+                f"{self._service} resolves to no member",
+                where=self.name,
+                seen=f"{self._service}: {' '.join(addresses) or 'no address'}",
+                next="swarmbook status PARAMS",
+            )
+        endpoint = self._endpoints[addresses[0]]
+        return log_in(
+            f"{self._service} ({addresses[0]})",
+            endpoint.host,
+            endpoint.port,
+            login=self._login,
+            context=self._context,
+            recording=self._recording,
+            timeout_s=_READ_TIMEOUT_S,
+        )
 
 
 def login_of(book: Book) -> Login:
@@ -159,7 +229,7 @@ def consul_connectors(book: Book, role: str, *, recorded: bool = True) -> list[C
     context = _tls_context_factory(book)(name)
     login = login_of(book)
     return [
-        ConsulConnector(
+        _ConsulConnector(
             book.fleet[node],
             name,
             book.cluster.nodes,

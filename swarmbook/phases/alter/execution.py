@@ -10,23 +10,90 @@ from typing import Any
 from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WorldError
+from swarmbook.components.galera.digest_sql import sum_of_row_hashes
 from swarmbook.components.sql.definitions import foreign_keys, table_difference
 from swarmbook.components.sql.dependencies import child_tables_by_parent, triggers_of
-from swarmbook.components.sql.schema import SchemaObject, definition_of, has_rows
+from swarmbook.components.sql.schema import Column, SchemaObject, columns_of, definition_of, exact_value, has_rows
 from swarmbook.components.sql.server import Server, SqlFailed
+from swarmbook.components.sql.statements import quote
+from swarmbook.components.sql.table_change import table_layout
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.alter.analysis import Analysis
-from swarmbook.phases.alter.comparison import has_same_row_order, row_differences
 from swarmbook.phases.alter.copy import TableCopy
 from swarmbook.phases.alter.index import IndexBuild, build_indexes
 from swarmbook.phases.alter.methods import COPY, ONLINE_INDEX, VOLATILE_ADVICE
 from swarmbook.phases.alter.progress import identity_fields
+from swarmbook.phases.alter.safety import listed_values
 from swarmbook.phases.alter.script import current_fingerprint
 from swarmbook.phases.alter.session import session_fields
 from swarmbook.phases.alter.toolkit import fill_copy
 
 #: The server's errors for an ALGORITHM or LOCK option that a table does not support.
 _UNSUPPORTED_ALGORITHM = (1845, 1846)
+
+
+def _same_value(old: Column, new: Column) -> str:
+    """Build the condition that a column has the same value in the original, ``o``, and in the copy, ``c``."""
+    original = f"o.{quote(old.name)}"
+    copied = f"c.{quote(new.name)}"
+    if old.type.startswith("set(") and old.type != new.type:
+        # A SET prints its values in the order of its definition.
+        same_values = [
+            f"(FIND_IN_SET({value}, {original}) > 0) <=> (FIND_IN_SET({value}, {copied}) > 0)"
+            for value in listed_values(new)
+        ]
+        return " AND ".join(same_values)
+    if old.collation != new.collation:
+        return f"BINARY CONVERT({original} USING utf8mb4) <=> BINARY CONVERT({copied} USING utf8mb4)"
+    if old.collation:
+        return f"BINARY {original} <=> BINARY {copied}"
+    return f"{original} <=> {copied}"
+
+
+def _row_differences(server: Server, original: SchemaObject, copy: SchemaObject) -> list[str]:
+    """Compare every row of a copy with the original, and describe the differences.
+
+    The triggers change both tables in one transaction, so the tables are equal in any snapshot, even under writes.
+    """
+    layout = table_layout(server, original)
+    keys = [quote(layout.columns[name].name) for name, _ in layout.unique_keys["PRIMARY"]]
+    conditions = {
+        new.name: _same_value(layout.columns[name], new)
+        for name, new in columns_of(server, copy).items()
+        if name in layout.columns and not new.expression
+    }
+    sums = ", ".join(f"SUM({condition})" for condition in conditions.values())
+    same_key = " AND ".join(f"o.{key} = c.{key}" for key in keys)
+    server.rows("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+    server.rows("SET SESSION sql_big_selects = 1")
+    server.rows("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
+    original_rows = server.value(f"SELECT COUNT(*) FROM {original.quoted}")  # noqa: S608 - quoted
+    copied_rows = server.value(f"SELECT COUNT(*) FROM {copy.quoted}")  # noqa: S608 - quoted
+    query = f"SELECT COUNT(*), {sums} FROM {original.quoted} o STRAIGHT_JOIN {copy.quoted} c ON {same_key}"  # noqa: S608
+    matched_rows, *equal_rows = server.rows(query)[0]
+    server.rows("COMMIT")
+
+    differences = []
+    if matched_rows != original_rows:
+        differences.append(f"rows missing from the copy: {original_rows - matched_rows}")
+    if matched_rows != copied_rows:
+        differences.append(f"rows only in the copy: {copied_rows - matched_rows}")
+    for name, equal in zip(conditions, equal_rows):
+        if matched_rows and equal != matched_rows:
+            differences.append(f"rows that differ in the column {name}: {matched_rows - equal}")
+    return differences
+
+
+def _has_same_row_order(target: Target, table: SchemaObject) -> bool:
+    """Tell whether all members store a table's rows in the same order. Only a primary key guarantees that."""
+    stored = [column for column in columns_of(target.server, table).values() if not column.expression]
+    checksum = sum_of_row_hashes(["ROWNUM()", *map(exact_value, stored)])
+    query = f"SELECT {checksum} FROM {table.quoted} USE INDEX ()"  # noqa: S608 - quoted
+    checksums = set()
+    for node in target.agents:
+        with target.connect(node) as member:
+            checksums.add(member.value(query))
+    return len(checksums) == 1
 
 
 class MethodRejected(Exception):
@@ -58,7 +125,7 @@ def finish_copy(target: Target, id: str) -> None:
 def _require_equal_copy(target: Target, copy: TableCopy, original: str) -> None:
     server = target.server
     with doing(target.node, f"comparing {copy.table} with its copy"):
-        differences = row_differences(server, copy.table, copy.new)
+        differences = _row_differences(server, copy.table, copy.new)
     if part := table_difference(original, definition_of(server, copy.table).sql):
         differences.append(f"another session has changed {part}")
     triggers = [trigger.name.startswith("pt_osc_") for trigger in triggers_of(server, copy.table)]
@@ -102,7 +169,7 @@ def _require_same_result_on_members(target: Target, analysis: Analysis, table: S
     if analysis.volatile_columns and has_rows(target.server, table):
         reason = f"each member would give {analysis.volatile_columns[0]} different values; {VOLATILE_ADVICE}"
         raise _stopped_error(table, reason, Code.ALTER_REFUSED)
-    if analysis.depends_on_row_order and not has_same_row_order(target, table):
+    if analysis.depends_on_row_order and not _has_same_row_order(target, table):
         reason = (
             "the result depends on the order of its rows, which differs between the members; "
             "stop its writes, and first sort it by all columns with ALTER TABLE ... ORDER BY"

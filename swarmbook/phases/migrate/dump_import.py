@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -15,8 +15,8 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.sql.definitions import differences
 from swarmbook.components.sql.replacements import record_replacement
-from swarmbook.components.sql.schema import TABLE_KINDS, SchemaObject, has_rows
-from swarmbook.components.sql.statements import names_in
+from swarmbook.components.sql.schema import TABLE_KINDS, SchemaObject, database_collation, has_rows, objects_of
+from swarmbook.components.sql.statements import Statement, names_in, quote
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
@@ -24,12 +24,47 @@ from swarmbook.params import Params
 from swarmbook.phases.migrate.comparison import cluster_definitions, member_differences, require_no_differences
 from swarmbook.phases.migrate.dump import DumpContents, scan_dump
 from swarmbook.phases.migrate.dump_file import invalid_dump_error
-from swarmbook.phases.migrate.import_collations import collation_settings, set_collations, shared_collations
 from swarmbook.phases.migrate.import_method import ImportMethod, choose_method, describe_import, fill_cluster
-from swarmbook.phases.migrate.load import prepare_databases
+from swarmbook.phases.migrate.load import LoadStatement, prepare_databases
 from swarmbook.phases.migrate.rehearsal import replaced_by
 from swarmbook.phases.migrate.staging import ImportFile
 from swarmbook.phases.migrate.suspended_triggers import restore_triggers
+
+
+def _traditional_collations(target: Target, contents: DumpContents) -> dict[str, str]:
+    """Choose the collation in which an export's stored programs are created, if the export does not give it.
+
+    The variables of a stored program get their database's collation, which must match that of the tables.
+    """
+    collations = {}
+    for database, charsets in contents.implicit_charsets.items():
+        current = database_collation(target.server, database) or target.server.value("SELECT @@collation_server")
+        charset = current.removesuffix("_uca1400_ai_ci")
+        if charset in charsets and database not in contents.created_databases:
+            collations[database] = f"{charset}_general_ci"
+    return collations
+
+
+def _shared_collations(target: Target, contents: DumpContents, overwritten: Iterable[SchemaObject]) -> dict[str, str]:
+    """Return the collation of each database whose collation the import sets, but that also holds other objects."""
+    databases = {*contents.created_databases, *_traditional_collations(target, contents)}
+    others = set(objects_of(target.server, databases)) - set(overwritten)
+    return {name: database_collation(target.server, name) for name in {item.database for item in others}}
+
+
+def _collation_statement(database: str, collation: str) -> str:
+    return f"ALTER DATABASE {quote(database)} COLLATE {quote(collation)}"
+
+
+def _set_collations(target: Target, collations: Mapping[str, str]) -> None:
+    for database, collation in collations.items():
+        target.server.rows(_collation_statement(database, collation))
+
+
+def _collation_settings(target: Target, contents: DumpContents) -> list[LoadStatement]:
+    """Return the statements that must precede those of a file."""
+    collations = _traditional_collations(target, contents)
+    return [LoadStatement("", Statement.of(_collation_statement(*pair))) for pair in collations.items()]
 
 
 @dataclass(frozen=True)
@@ -127,7 +162,7 @@ def _import_file(target: Target, state: _ImportState, entry: Mapping[str, Any]) 
         path=state.file,
         database=state.database,
         contents=contents,
-        settings=collation_settings(target, contents),
+        settings=_collation_settings(target, contents),
         dropped=replaced_by(target, replaced),
         refilled=[table for table in were_empty - contents.emptied if has_rows(target.server, table)],
     )
@@ -183,7 +218,7 @@ def _import(target: Target, state: _ImportState, file: ImportFile, method: Impor
     """Load the file, compare the definitions, and return the number of tables."""
     rehearsal = method.rehearsal
     # Such a database has the dump's collation only during the load.
-    current = shared_collations(target, state.contents, rehearsal.overwritten)
+    current = _shared_collations(target, state.contents, rehearsal.overwritten)
     collations = target.journal().get(state.id, {}).get("collations", current)
     objects = [astuple(item) for item in (method.staged.new if method.staged else rehearsal.created)]
     entry = {"file": state.file.name, "row_counts": state.row_counts, "objects": objects}
@@ -201,9 +236,9 @@ def _import(target: Target, state: _ImportState, file: ImportFile, method: Impor
         fill_cluster(target, file, method, drop_replaced)
     except BaseException:
         with contextlib.suppress(SwarmbookError):
-            set_collations(target, collations)
+            _set_collations(target, collations)
         raise
-    set_collations(target, collations)
+    _set_collations(target, collations)
     # An event's schedule may depend on when it was created, and an event may already have run and dropped itself.
     expected = {item: definition for item, definition in rehearsal.created.items() if item.kind != "EVENT"}
     different = differences(expected, cluster_definitions(target, expected)) + member_differences(target)

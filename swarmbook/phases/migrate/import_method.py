@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import chain
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.sql.schema import KINDS, definitions_of
 from swarmbook.components.sql.skipped import Skipped
+from swarmbook.components.sql.statements import Statement
 from swarmbook.components.sql.target import Target, required_space
+from swarmbook.phases.migrate.comparison import checksums, require_no_differences, row_differences
+from swarmbook.phases.migrate.copy import copy_statements, sequence_differences
 from swarmbook.phases.migrate.direct_sql import direct_statements
 from swarmbook.phases.migrate.dump_file import invalid_dump_error
-from swarmbook.phases.migrate.load import adapted, load
-from swarmbook.phases.migrate.rehearsal import Rehearsal, rehearse
-from swarmbook.phases.migrate.staged_copy import copy_staged, rehearse_staged, staged_size
-from swarmbook.phases.migrate.staging import ImportFile, NeedsDirectLoad, StagedResult, data_warnings, stage
+from swarmbook.phases.migrate.load import LoadStatement, adapted, load
+from swarmbook.phases.migrate.objects import Definitions, creation_statements
+from swarmbook.phases.migrate.rehearsal import Rehearsal, rehearse, replaced_by
+from swarmbook.phases.migrate.staging import ImportFile, NeedsDirectLoad, Staged, StagedResult, data_warnings, stage
+from swarmbook.phases.migrate.suspended_triggers import triggers_suspended
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, number
 
@@ -26,6 +32,58 @@ _DOCKER_FREE_SPACE = Probe(
 )
 #: With indexes and partly filled pages, tables can take this many times the size of their dump.
 _TABLE_BYTES_PER_FILE_BYTE = 3
+_SIZE_QUERY = "SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_SYS_TABLESPACES WHERE NAME LIKE '%/%'"
+
+
+def _created(staged: Staged) -> Definitions:
+    return {item: staged.definitions[item] for item in staged.result.created}
+
+
+def _staged_size(staged: Staged) -> int:
+    """Return the bytes of the temporary server's tables."""
+    return int(staged.server.value(_SIZE_QUERY) or 0)
+
+
+def _rehearse_staged(target: Target, file: ImportFile, staged: Staged) -> Rehearsal:
+    """Try the result's definitions as the cluster will receive them."""
+    result = staged.result
+    statements = creation_statements(staged.server, result.databases, _created(staged), KINDS)
+    dropped = replaced_by(target, [*file.dropped, *result.removed, *result.created])
+    rehearsal = rehearse(target, list(statements), result.databases, dropped)
+    return replace(rehearsal, written=result.filled)
+
+
+def _counters(staged: Staged) -> Iterator[LoadStatement]:
+    for table in staged.result.filled:
+        if counter := re.search(r"^\) .*? (AUTO_INCREMENT=\d+)", staged.definitions[table].sql, re.M):
+            yield LoadStatement("", Statement.of(f"ALTER TABLE {table.quoted} {counter[1]}"), str(table))
+
+
+def _copy_staged(target: Target, staged: Staged, drop_replaced: Callable[[], None]) -> None:
+    """Copy the result, and compare all its rows.
+
+    Args:
+        drop_replaced: Removes what the result replaces.
+
+    Raises:
+        WorldError: The copy failed, or the cluster's rows differ.
+    """
+    server = staged.server
+    result = staged.result
+    created = _created(staged)
+    tables = [(server, table) for table in result.tables]
+    size = _staged_size(staged)
+    with server.connection.in_bulk("read the rows and their checksums from the temporary server"):
+        expected = checksums(tables)
+        with triggers_suspended(target, result.suspended):
+            drop_replaced()
+            statements = chain(copy_statements(server, result.databases, created, tables), _counters(staged))
+            load(target, adapted(target, statements), size)
+        different = row_differences(expected, target) + sequence_differences(server, target, created)
+        require_no_differences(different, "stop all writes to these tables, and repeat the command")
+        # Events come last, because they can change rows.
+        if any(item.kind == "EVENT" for item in created):
+            load(target, adapted(target, creation_statements(server, result.databases, created, ["EVENT"])), size=0)
 
 
 @dataclass(frozen=True)
@@ -56,9 +114,9 @@ def _require_room_for_a_copy(target: Target, size: int) -> None:
 def _staged_method(target: Target, file: ImportFile) -> ImportMethod:
     _require_room_for_a_copy(target, file.contents.size)
     with stage(target, file, is_preview=True) as staged:
-        target.require_capacity(max(staged_size(staged), file.contents.size))
+        target.require_capacity(max(_staged_size(staged), file.contents.size))
         try:
-            rehearsal = rehearse_staged(target, file, staged)
+            rehearsal = _rehearse_staged(target, file, staged)
         except UsageError as error:
             if file.contents.outline.unsupported:
                 raise
@@ -125,7 +183,7 @@ def fill_cluster(target: Target, file: ImportFile, method: ImportMethod, drop_re
         return
     with contextlib.suppress(NeedsDirectLoad), stage(target, file) as staged:
         if staged.result == method.staged:
-            copy_staged(target, staged, drop_replaced)
+            _copy_staged(target, staged, drop_replaced)
             return
     raise UsageError(
         "the file now has another result than in the plan; nothing was changed",

@@ -14,15 +14,14 @@ from swarmbook.components.sql.replacements import record_replacement
 from swarmbook.components.sql.schema import objects_of, user_databases
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Todo, Word
-from swarmbook.model.checks import Check
+from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
 from swarmbook.phases.migrate import cutover, replication, way_back
 from swarmbook.phases.migrate.assessment import require_migratable
 from swarmbook.phases.migrate.behaviour import behaviour_changes, require_definer_access
-from swarmbook.phases.migrate.checks import current_checks
 from swarmbook.phases.migrate.comparison import require_no_differences
 from swarmbook.phases.migrate.copy import COPIED_KINDS, compare_offline, copy
-from swarmbook.phases.migrate.fence import Fence, events_with_status, kept_accounts, lift_fences
+from swarmbook.phases.migrate.fence import Fence, events_with_status, kept_accounts, lift_fences, plan_fence
 from swarmbook.phases.migrate.findings import BlockedMigration
 from swarmbook.phases.migrate.objects import copy_events, definition_differences, event_statuses, rehearse_copy
 from swarmbook.phases.migrate.progress import (
@@ -33,9 +32,66 @@ from swarmbook.phases.migrate.progress import (
     save_progress,
 )
 from swarmbook.phases.migrate.rehearsal import Rehearsal
+from swarmbook.phases.migrate.replication import replica_state
 from swarmbook.phases.migrate.source import Source, addresses_of, open_source
+from swarmbook.phases.migrate.way_back import follows_cluster, reverse_replication_obstacle
 
 _COPY_AGAIN = "to replace the cluster's tables with a new copy, add --again"
+
+
+def _cluster_is_read_only(target: Target) -> Check:
+    return equal("cluster", "writable members", 0, sum(not agent.read_only for agent in target.agents.values()))
+
+
+def _while_replicating(target: Target) -> list[Check]:
+    replica = target.agent.replica
+    lag = f"{replica.seconds} s" if replica and replica.seconds is not None else "unknown"
+    return [
+        equal("cluster", "replication", "running", replica_state(target.server)),
+        Check("cluster", "replication lag", "-", lag, ok=True),
+        _cluster_is_read_only(target),
+    ]
+
+
+def _after_cutover(source: Source, target: Target, progress: MigrationProgress) -> list[Check]:
+    # Ignore the cluster's own GTID domain, because a source with log_slave_updates also logs the cluster's
+    # transactions.
+    own_domain = f"{target.server.value('SELECT @@wsrep_gtid_domain_id')}-"
+    final = progress.source_position.split(",")
+    current = source.server.value("SELECT @@gtid_binlog_pos").split(",")
+    later = [gtid for gtid in current if gtid not in final and not gtid.startswith(own_domain)]
+    pause = "unknown" if progress.pause_s is None else f"{progress.pause_s:.2f} s"
+    checks = [
+        Check("cluster", "write pause", "-", pause, ok=True),
+        equal("cluster", "read_only on the writer", 0, target.server.value("SELECT @@read_only")),
+        equal("source", "read_only", "ON", source.variables["read_only"]),
+        equal("source", "commits after the cutover", "none", ",".join(later) or "none"),
+    ]
+    if progress.fences:
+        writers = ", ".join(plan_fence(source).names)
+        checks.append(equal("source", "unlocked accounts and enabled events", "none", writers or "none"))
+    if not reverse_replication_obstacle(source):
+        checks.append(equal("source", "replication from the cluster", "running", replica_state(source.server)))
+    return checks
+
+
+def _after_going_back(source: Source, target: Target) -> list[Check]:
+    return [
+        _cluster_is_read_only(target),
+        equal("source", "read_only", "OFF", source.variables["read_only"]),
+        equal("source", "replication from the cluster", "removed", "set up" if follows_cluster(source) else "removed"),
+    ]
+
+
+def _current_checks(source: Source, target: Target, progress: MigrationProgress) -> list[Check]:
+    """Check the state that the last completed stage has left."""
+    if progress.stage == "replicate":
+        return _while_replicating(target)
+    if progress.stage == "cutover":
+        return _after_cutover(source, target, progress)
+    if progress.stage == "back":
+        return _after_going_back(source, target)
+    return []
 
 
 @dataclass(frozen=True)
@@ -233,7 +289,7 @@ class Migrate(Step[MigrationState, Params]):
                 return _observe_abandoning(target)
             with open_source(book) as source:
                 state = _observe_stage(source, target, _progress_of(source, target))
-                return replace(state, checks=current_checks(source, target, state.progress))
+                return replace(state, checks=_current_checks(source, target, state.progress))
 
     def plan(self, wanted: Params, seen: MigrationState) -> list[Change]:
         stage = wanted.migrate_stage
@@ -295,7 +351,7 @@ class Migrate(Step[MigrationState, Params]):
         # With migrate_again, observing again would prepare another copy.
         with open_target(book) as target, open_source(book) as source:
             progress = read_progress(target)
-            return MigrationState(progress, warnings=seen.warnings, checks=current_checks(source, target, progress))
+            return MigrationState(progress, warnings=seen.warnings, checks=_current_checks(source, target, progress))
 
     def verify(self, wanted: Params, seen: MigrationState) -> list[Check]:
         if not seen.progress.source:

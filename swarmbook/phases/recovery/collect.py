@@ -10,16 +10,48 @@ from dataclasses import replace
 from swarmbook.base.errors import HostUnreachable, WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
+from swarmbook.components.backup.last_transaction import last_transaction_command
+from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.images.delivery import deployed_image
+from swarmbook.params import Params
 from swarmbook.phases.recovery.decide import MemberState, Position, decide
-from swarmbook.phases.recovery.innodb import innodb_position_probe
-from swarmbook.phases.recovery.probe import member_state_probe
+from swarmbook.phases.recovery.probe import member_state_probe, parse_recovered_position
+from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
+from swarmbook.ssh.probe import Facts, Probe
 
 #: Seconds to wait for members with data to form a primary component on their own.
 _AUTO_RESUME_TIMEOUT_S = 60
 #: Seconds after which a member without a container is assumed not to start. Swarm retries every 5 s.
 _CONTAINER_START_TIMEOUT_S = 20
+# Skip a member whose container is running: it reads its own position, and InnoDB allows one server at a time.
+_POSITION_SCRIPT = """
+d=@{folder}
+[ -z "$(@!{running} -q)" ] && docker image inspect @{image} >/dev/null 2>&1 || exit 0
+sed -n 's/^uuid: *//p' "$d/data/grastate.dat" | as uuid
+@!{asked} | as position
+"""
+
+
+def innodb_position_probe(params: Params, node: str, image: str) -> Probe[Position | None]:
+    """Build a probe that reads a stopped member's position from InnoDB.
+
+    The probe returns None if the node lacks the image.
+    """
+    folder = data_folder(params)
+    script = sh(
+        _POSITION_SCRIPT,
+        folder=folder,
+        running=docker_ps_command(service_name(params, node)),
+        image=image,
+        asked=last_transaction_command(params, f"swarmbook-ask-{service_name(params, node)}", f"{folder}/data", image),
+    )
+    return Probe(script, _parse_position)
+
+
+def _parse_position(facts: Facts) -> Position | None:
+    return parse_recovered_position(facts.get("position", ()), "".join(facts.get("uuid", ())))
 
 
 def collect_states(

@@ -2,28 +2,33 @@
 
 from __future__ import annotations
 
+import hashlib
 import time
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
 
+from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, local_engine
+from swarmbook.docker.containers import Containers, ContainerSpec
 from swarmbook.docker.host_engine import ensure_engine, running_engine
 from swarmbook.docker.local import local_engine_environment
+from swarmbook.docker.transfer import export_images
 from swarmbook.images import Recipe, ensure_image, has_verified_image, node_image
+from swarmbook.images.labels import LABEL
 from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned_tag, recipe_of, with_deployed_version
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check
 from swarmbook.model.health import MachineState
 from swarmbook.model.node import Node
 from swarmbook.providers.base import Found, Offer, Provider
-from swarmbook.providers.lab.machines import Machines
-from swarmbook.providers.lab.preload import preloaded_volume
+from swarmbook.providers.lab.machines import IMAGE_STORE_FOLDER, Machines
+from swarmbook.providers.lab.privileges import machine_privileges
 from swarmbook.providers.lab.requirements import check_lab_host, require_lab_host
 from swarmbook.ssh.fleet import fan_out
 
@@ -34,6 +39,51 @@ _SSH_PORT = 22
 
 #: Engine labels that notebook 03 sets on cluster nodes. See :mod:`swarmbook.components.engine.settings`.
 _NODE_LABELS = frozenset({"dc", "instance_type"})
+#: The folder of the helper container that receives the exported images.
+_EXPORT_FOLDER = "/srv"
+#: Labels the helper container, so that the next run can clean up after a killed run.
+_HELPER_LABEL = "swarmbook.packs"
+
+
+def _preloaded_volume(machines: Machines, machine: str, images: Sequence[str], timeout_s: float) -> str:
+    """Return the name of a volume that holds the unpacked images. It is filled once for each set of images.
+
+    ``lab-machine pack`` loads the images, and ``lab-machine unpack`` links their layers into a machine's engine.
+
+    Args:
+        machine: Tag of the machine image.
+        images: Tags of the images to preload. All must exist in the lab's engine.
+
+    Raises:
+        WorldError: The images cannot be unpacked on this engine.
+    """
+    engine = machines.engine
+    containers = Containers(engine)
+    for leftover in containers.all(f"{_HELPER_LABEL}={machines.cluster}"):
+        containers.remove(leftover.id)
+    digest = hashlib.sha256("\0".join([machine, *sorted(images)]).encode()).hexdigest()
+    volume = f"swarmbook-images-{digest[:12]}"
+    containers.create_volume(volume, {LABEL: "layers"})
+    spec = ContainerSpec(
+        machine,
+        command=["lab-machine", "pack"],
+        labels={**machines.labels, _HELPER_LABEL: machines.cluster},
+        volumes={volume: IMAGE_STORE_FOLDER},
+        privileges=machine_privileges(),
+    )
+    helper = containers.create(spec)
+    try:
+        if containers.has_file(helper, f"{IMAGE_STORE_FOLDER}/complete"):
+            return volume
+        with doing("here", f"unpacking {' '.join(images)} for the lab's machines"):
+            with export_images(engine, images) as archive:
+                containers.put(helper, _EXPORT_FOLDER, archive)
+            containers.start(helper)
+            if containers.wait(helper, timeout_s) != 0:
+                raise WorldError("the images cannot be preloaded", where=engine.name, seen=containers.logs(helper))
+    finally:
+        containers.remove(helper)
+    return volume
 
 
 class LabProvider(Provider):
@@ -220,7 +270,7 @@ class LabProvider(Provider):
         pin(folder, tags)
         started = time.monotonic()
         try:
-            return image, preloaded_volume(self._machines, image, list(tags.values()), params.wait_timeout)
+            return image, _preloaded_volume(self._machines, image, list(tags.values()), params.wait_timeout)
         except WorldError as error:  # for example, the engine's file system does not support overlays
             output = f"{error.seen or ''}\n{error.what}; notebook 03 will send the images instead"
             self._book.transcript.record(

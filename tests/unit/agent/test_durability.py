@@ -6,8 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmbook.agent.durability import FLUSH_EACH_COMMIT, FLUSH_EACH_SECOND, FLUSH_VARIABLE, desired_value
-from swarmbook.agent.election_sql import ElectionClient
+from swarmbook.agent.election_sql import (
+    FLUSH_EACH_COMMIT,
+    FLUSH_EACH_SECOND,
+    FLUSH_VARIABLE,
+    ElectionClient,
+    desired_flush_setting,
+)
 
 
 @pytest.mark.parametrize(
@@ -27,7 +32,7 @@ from swarmbook.agent.election_sql import ElectionClient
 def test_commits_are_durable_except_while_joining(states: list[str], values: list[str]) -> None:
     current, actual = FLUSH_EACH_COMMIT, []
     for state in states:
-        current = desired_value(state, current)
+        current = desired_flush_setting(state, current)
         actual.append(current)
     assert actual == values
 

@@ -15,7 +15,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmbook.agent import bootstrap, datadir, ist_receiver, paths, peers, settings, supervisor
+from swarmbook.agent import bootstrap, datadir, paths, peers, settings, supervisor
 from swarmbook.agent.positions import NO_POSITION, DatadirCondition, DatadirState, Position
 from swarmbook.agent.processes import ServerExited, StartFailed, StopRequested
 from swarmbook.agent.startup import Report, State
@@ -299,7 +299,7 @@ def test_a_non_primary_server_is_restarted_only_if_its_ist_makes_no_progress(
         return member.peers
 
     monkeypatch.setattr(peers, "reports", reports)
-    monkeypatch.setattr(ist_receiver, "received_bytes", received.__next__)
+    monkeypatch.setattr(supervisor, "_ist_received_bytes", received.__next__)
     one_second_per_round = SimpleNamespace(monotonic=lambda: -float(member.rounds), time_ns=time.time_ns)
     monkeypatch.setattr(supervisor, "time", one_second_per_round)
     member.write(data(9))

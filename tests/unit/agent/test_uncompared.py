@@ -1,6 +1,6 @@
 """The files that name uncompared tables reach every member, and stay removed."""
 
-from swarmbook.agent.uncompared import Markers
+from swarmbook.agent.schema_monitor import Markers
 
 
 def test_only_the_files_of_statements_that_have_ended_are_shared(tmp_path):

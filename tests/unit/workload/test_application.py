@@ -28,14 +28,12 @@ from swarmbook.workload.accounts import (
     prepare,
     read_bank,
 )
-from swarmbook.workload.application import Application
+from swarmbook.workload.application import Application, Reader, Writer
 from swarmbook.workload.figures import commit_gaps, compute_figures, percentile, split_into_intervals, writer_changes
 from swarmbook.workload.journal import Journal, JournalWriter, journal_path, parse_journal, read_journals
 from swarmbook.workload.oracle import compare_with_journals
-from swarmbook.workload.reader import Reader
 from swarmbook.workload.session import Client, DatabaseError, Session
 from swarmbook.workload.tally import Commit, Counters, ReadResult, Tally
-from swarmbook.workload.writer import Writer
 
 #: The faults to inject into a statement or a COMMIT. An empty string means no fault, and a number is a server error.
 #: A COMMIT can lose its connection before or after it takes effect.

@@ -1,5 +1,5 @@
 case: no container; InnoDB reports the position
-probe: swarmbook.phases.recovery.innodb:innodb_position_probe
+probe: swarmbook.phases.recovery.collect:innodb_position_probe
 arguments:
 - params: {}
 - sw1

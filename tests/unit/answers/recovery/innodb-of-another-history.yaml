@@ -1,5 +1,5 @@
 case: InnoDB has a position with another cluster UUID
-probe: swarmbook.phases.recovery.innodb:innodb_position_probe
+probe: swarmbook.phases.recovery.collect:innodb_position_probe
 arguments:
 - params: {}
 - sw1

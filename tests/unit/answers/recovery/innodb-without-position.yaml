@@ -1,5 +1,5 @@
 case: the server exited without reporting a position, for example because of damaged data
-probe: swarmbook.phases.recovery.innodb:innodb_position_probe
+probe: swarmbook.phases.recovery.collect:innodb_position_probe
 arguments:
 - params: {}
 - sw1
