@@ -24,7 +24,8 @@ from swarmbook.agent.stalls import Progress
 
 #: Seconds after a build in which the last member may not have read its new index yet.
 _INDEX_BUILD_MARGIN_S = 10.0
-#: Seconds in which every member notices a difference, and reads the object again.
+#: A difference is reported only after it has lasted this many seconds. By then, every member has read the object again,
+#: so a schema change that was still being applied causes no false report.
 _CONFIRMATION_S = 8.0
 _IDLE_INTERVAL_S = 2.0
 _BUSY_INTERVAL_S = 1.0
@@ -59,7 +60,10 @@ class Markers:
         return dict(ended[:_MAX_SHARED_MARKERS])
 
     def copy(self, offers: Iterable[Any]) -> None:
-        """Copy other members' files. Each is copied only once, because an offer may be older than its removal."""
+        """Copy the files that other members offer.
+
+        Each file is copied only once. Otherwise, an outdated offer would bring back a file that `verify` has removed.
+        """
         self._seen.update(self.read())
         for offer in offers:
             for name, text in offer.items() if isinstance(offer, Mapping) else ():

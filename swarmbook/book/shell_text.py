@@ -128,7 +128,11 @@ def starts_background_program(script: str) -> bool:
 
 
 def has_fixed_operands(script: str) -> bool:
-    """Tell whether a script reads no values from programs or files, which a fix could supply."""
+    """Tell whether all of a script's operands are written in the script, and none comes from a program or a file.
+
+    If ``test`` rejects such an operand, the check itself is wrong. An operand that comes from a program or a file may
+    only be missing until the step's fix has run.
+    """
     has_substitution = "$(" in script or "`" in script
     return not has_substitution and not re.search(rf"[*?]|\bread\s|{_COMMAND_START}\.\s", code_of(script))
 

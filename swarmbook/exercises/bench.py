@@ -114,10 +114,10 @@ class ExperimentLab:
 
     def run_in_member(self, node: str, command: Script, *filters: str) -> str:
         """Return the output of a read-only command in a member's container; it is empty if the command fails."""
-        find = find_container(service_name(self.book.params, node), *filters)
+        container_lookup = find_container(service_name(self.book.params, node), *filters)
         script = sh(
-            '@!{find}; [ -n "$c" ] && docker exec "$c" @!{command}',
-            find=find,
+            '@!{container_lookup}; [ -n "$c" ] && docker exec "$c" @!{command}',
+            container_lookup=container_lookup,
             command=command,
         )
         result = self.book.fleet[node].run(script, check=False, quiet=True, read_only=True)

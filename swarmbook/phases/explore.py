@@ -48,12 +48,12 @@ def show(book: Book, command: str) -> None:
 def show_member(book: Book, command: str) -> None:
     """Display the output of a read-only command in the first member's container, also in a headless run."""
     node = book.params.members()[0]
-    find = find_container(service_name(book.params, node))
+    container_lookup = find_container(service_name(book.params, node))
     script = sh(
-        """@!{find}
+        """@!{container_lookup}
 [ -n "$c" ] || { echo "The member on this node is not running."; exit; }
 docker exec "$c" sh -c @{command}""",
-        find=find,
+        container_lookup=container_lookup,
         command=command,
     )
     _show_script_output(book, node, script)

@@ -156,19 +156,19 @@ def _expiry_probe(data_path: str) -> Probe[ExpiryDates]:
 
     A renewed certificate stored next to a member's data counts as that member's certificate.
     """
-    read_agent = sh("cat @{agent}/cert.pem", agent=AGENT)
-    read_member = sh(
+    agent_cert_script = sh("cat @{agent}/cert.pem", agent=AGENT)
+    member_cert_script = sh(
         """sed -n 's/^swarmbook_certificate_end_seconds{.*} \\([0-9]*\\)$/\\1/p' "$folder/certificates\""""
     )
     script = sh(
-        """@!{read_agent} 2>/dev/null | base64 -w0 | as agent
+        """@!{agent_cert_script} 2>/dev/null | base64 -w0 | as agent
 for folder in @{volumes}/*-data/_data @!{own}; do
   # Match the metric name, because an unrelated volume may have a file with the same name.
-  end=$(@!{read_member} 2>/dev/null | sort -n | head -n 1)
+  end=$(@!{member_cert_script} 2>/dev/null | sort -n | head -n 1)
   [ -z "$end" ] || echo "$folder $end $(base64 -w0 "$folder/renewed/cert.pem" 2>/dev/null)"
 done | as members""",
-        read_agent=read_agent,
-        read_member=read_member,
+        agent_cert_script=agent_cert_script,
+        member_cert_script=member_cert_script,
         volumes=_VOLUMES_FOLDER,
         own=sh("@{path}/*", path=data_path) if data_path else sh(""),
     )
@@ -183,7 +183,9 @@ done | as members""",
             found[_holder_of_folder(folder, data_path)] = max(expiries)
         return found
 
-    return Probe(script, read, shown={"agent": WithoutOutput(read_agent), "members": WithoutOutput(read_member)})
+    return Probe(
+        script, read, shown={"agent": WithoutOutput(agent_cert_script), "members": WithoutOutput(member_cert_script)}
+    )
 
 
 def _holder_of_folder(folder: str, data_path: str) -> CertificateHolder:

@@ -81,8 +81,8 @@ def report_of(service: str) -> Probe[Report]:
         return Report(**{key: line(str(value)) for key, value in values.items()})
 
     script = sh(
-        '@!{find}; docker exec "$c" cat @{file} 2>/dev/null | as status',
-        find=find_container(service),
+        '@!{container_lookup}; docker exec "$c" cat @{file} 2>/dev/null | as status',
+        container_lookup=find_container(service),
         file=STATUS,
     )
     return Probe(script, read)

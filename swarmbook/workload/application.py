@@ -29,6 +29,7 @@ _READER_SESSION_SETUP = ("SET SESSION wsrep_sync_wait = 1", "SELECT 1", "SET SES
 #: COMMIT errors that guarantee a rollback: a conflict with another transaction, or a read-only member.
 _ROLLED_BACK_ERRORS = frozenset((1213, 1290))
 _DUPLICATE_KEY = 1062
+#: The largest amount of a transfer.
 _MAX_AMOUNT = 10
 
 

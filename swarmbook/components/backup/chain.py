@@ -48,14 +48,14 @@ class Head:
 
     Args:
         last: The highest transaction number in its backups and segments.
-        fingerprinted: The highest number with a fingerprint, or 0.
+        last_with_fingerprint: The highest number with a fingerprint, or 0.
         before_gaps: The numbers and fingerprints of the transactions after which the archive has a gap. A member whose
             logs begin after a rollback cannot notice that rollback, and its first upload leaves such a gap.
     """
 
     chain: int
     last: int
-    fingerprinted: int
+    last_with_fingerprint: int
     fingerprint: str
     before_gaps: tuple[tuple[int, str], ...] = ()
 
@@ -77,14 +77,16 @@ def head_of(contents: Contents, owner: str, log: BinlogPosition) -> Head:
     ]
     chain, last, _ = max(entries, default=(1, 0, ""))
     fingerprints = {number: fingerprint for own, number, fingerprint in entries if own == chain and fingerprint}
-    fingerprinted = max(fingerprints, default=0)
-    gaps = missing_spans((segment for segment in segments if max(segment.chain, 1) == chain), 0, fingerprinted)
+    last_with_fingerprint = max(fingerprints, default=0)
+    gaps = missing_spans((segment for segment in segments if max(segment.chain, 1) == chain), 0, last_with_fingerprint)
     before_gaps = [
         (number, fingerprint)
         for number, fingerprint in sorted(fingerprints.items())
         if any(first <= number + 1 <= end for first, end in gaps)
     ]
-    return Head(chain, last, fingerprinted, fingerprints.get(fingerprinted, ""), tuple(before_gaps[-_MAX_GAPS:]))
+    return Head(
+        chain, last, last_with_fingerprint, fingerprints.get(last_with_fingerprint, ""), tuple(before_gaps[-_MAX_GAPS:])
+    )
 
 
 def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
@@ -92,13 +94,13 @@ def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
 
     Args:
         log: The cluster's position, read after the repository was listed.
-        fingerprint: The cluster's fingerprint of the transaction ``head.fingerprinted``; empty if it is unknown.
+        fingerprint: The cluster's fingerprint of the transaction ``head.last_with_fingerprint``; empty if it is unknown.
     """
     highest = max(log.used, log.number)
     if head.last > highest:
         rollback = f"the archive reaches GTID {log.source}-{head.last}, but the cluster is at {log.source}-{highest}"
     elif fingerprint and fingerprint != head.fingerprint:
-        rollback = _describe_difference(log, head.fingerprinted)
+        rollback = _describe_difference(log, head.last_with_fingerprint)
     else:
         return Chain(log.cluster_uuid, head.chain, is_proven=bool(fingerprint))
     return Chain(log.cluster_uuid, head.chain + 1, rollback)
@@ -120,7 +122,7 @@ def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owne
     for number, archived in head.before_gaps:
         if in_cluster(number) not in ("", archived):
             return Chain(log.cluster_uuid, head.chain + 1, _describe_difference(log, number))
-    return choose_chain(head, log, in_cluster(head.fingerprinted))
+    return choose_chain(head, log, in_cluster(head.last_with_fingerprint))
 
 
 def fingerprint_of(ask: Ask, node: str, member: Member, number: int) -> str:

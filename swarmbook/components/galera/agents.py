@@ -94,7 +94,7 @@ class AgentStatus:
         return "neither"
 
 
-_SCRIPT = """@!{find}
+_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 echo "$c" | as container
 docker exec "$c" @!{request} 2>/dev/null | as says"""
@@ -108,8 +108,8 @@ def agent_request(within_s: int = _RESPONSE_TIMEOUT_S) -> Script:
 
 def agent_status_probe(params: Params, node: str, within_s: int = _RESPONSE_TIMEOUT_S) -> Probe[AgentStatus | None]:
     """Build a probe for the agent on a node. The probe returns None if no member's agent responds there in time."""
-    find = find_container(service_name(params, node))
-    return Probe(sh(_SCRIPT, find=find, request=agent_request(within_s)), parse_agent_status)
+    container_lookup = find_container(service_name(params, node))
+    return Probe(sh(_SCRIPT, container_lookup=container_lookup, request=agent_request(within_s)), parse_agent_status)
 
 
 def parse_agent_status(facts: Facts) -> AgentStatus | None:

@@ -14,7 +14,7 @@ COUNTERS = ("cluster_size", "last_committed", "local_recv_queue", "flow_control_
 
 #: SHOW works without a quorum, unlike SELECT.
 _QUERY = "SET wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'"
-_SCRIPT = """@!{find}
+_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 @!{select} 2>/dev/null | as status"""
 
@@ -35,7 +35,7 @@ def counters_probe(service: str) -> Probe[dict[str, object]]:
             **counters,
         }
 
-    return Probe(sh(_SCRIPT, find=find_container(service), select=select_command(_QUERY)), read)
+    return Probe(sh(_SCRIPT, container_lookup=find_container(service), select=select_command(_QUERY)), read)
 
 
 def cache_counters(node: str, service: str, cursor: Any) -> None:

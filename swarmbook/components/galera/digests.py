@@ -46,7 +46,7 @@ _CLIENT_OPTIONS = (
     "--batch --raw --skip-column-names --binary-mode --skip-reconnect --default-character-set=utf8mb4 --database=mysql "
     "--delimiter=//"
 )
-_CLIENT_SCRIPT = """@!{find}
+_CLIENT_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || { echo 'the member is not running' >&2; exit 1; }
 sql() { @!{client} "$@"; }
 @!{work}"""
@@ -234,10 +234,10 @@ def parse_digests(output: Output, node: str) -> MemberDigests:
 
 
 def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
-    find = find_container(service_name(book.params, node))
+    container_lookup = find_container(service_name(book.params, node))
     options = [*_CLIENT_OPTIONS.split(), f"--init-command={SESSION_SETTINGS}"]
     client = client_command(*options, exec_options=["-i"], timeout_s=round(timeout_s))
-    script = sh(_CLIENT_SCRIPT, find=find, client=client, work=work)
+    script = sh(_CLIENT_SCRIPT, container_lookup=container_lookup, client=client, work=work)
     return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
 
 

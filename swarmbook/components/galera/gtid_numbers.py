@@ -79,8 +79,8 @@ def _own_number(book: Book, node: str, sql: str) -> int:
 
 def _query(book: Book, node: str, sql: str) -> list[str]:
     script = sh(
-        "@!{find}; @!{select}",
-        find=find_container(service_name(book.params, node)),
+        "@!{container_lookup}; @!{select}",
+        container_lookup=find_container(service_name(book.params, node)),
         select=select_command(sql),
     )
     return book.fleet[node].run(script).stdout.split()

@@ -17,7 +17,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe
 
 #: getent exits with 2 if the name does not exist. Any other failure says nothing about the name.
-_LOOKUP_SCRIPT = """@!{find}
+_LOOKUP_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 found=$(docker exec "$c" timeout 10 getent ahostsv4 @{name} 2>/dev/null)
 case $? in 0 | 2) echo "$found" | as addresses ;; esac"""
@@ -31,8 +31,8 @@ def _lookup_probe(params: Params, name: str) -> Probe[frozenset[str] | None]:
             return None
         return frozenset(line.split()[0] for line in facts["addresses"] if line.strip())
 
-    find = find_container(f"{anchor_stack(params.overlay_network)}_{ANCHOR_SERVICE}")
-    return Probe(sh(_LOOKUP_SCRIPT, find=find, name=f"{name}."), read)
+    container_lookup = find_container(f"{anchor_stack(params.overlay_network)}_{ANCHOR_SERVICE}")
+    return Probe(sh(_LOOKUP_SCRIPT, container_lookup=container_lookup, name=f"{name}."), read)
 
 
 def find_lost_names(

@@ -97,7 +97,7 @@ def select_command(query: str, *options: str) -> Script:
     return client_command("--batch", "--skip-column-names", *options, "-e", query)
 
 
-_QUERY_SCRIPT = """@!{find}
+_QUERY_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 @!{select} 2>/dev/null | as rows"""
 
@@ -115,7 +115,7 @@ def query_probe(service: str, query: str, row: Callable[..., Row]) -> Probe[tupl
         return tuple(row(*json.loads(each)) for each in lines[:-1]) if lines[-1:] == ["whole"] else None
 
     select = select_command(f"{query}; SELECT 'whole'", "--raw", "--default-character-set=utf8mb4")
-    return Probe(sh(_QUERY_SCRIPT, find=find_container(service), select=select), read)
+    return Probe(sh(_QUERY_SCRIPT, container_lookup=find_container(service), select=select), read)
 
 
 def sql_command(container: str, sql: str) -> Script:

@@ -82,10 +82,10 @@ def fence_probe(service: str) -> Probe[str]:
 
 def _source_probe(service: str, query: str) -> Probe[str]:
     script = sh(
-        """@!{find}
+        """@!{container_lookup}
 [ -n "$c" ] || exit 0
 @!{select} 2>/dev/null | as source""",
-        find=find_container(service),
+        container_lookup=find_container(service),
         select=select_command(query),
     )
     return Probe(script, lambda facts: line("".join(facts.get("source", ()))))

@@ -114,10 +114,10 @@ class ContainerAddress:
 def container_address_probe(service: str) -> Probe[ContainerAddress]:
     """Build a probe for a service's container address on the bridge. The node cannot reach overlay addresses."""
     script = sh(
-        """@!{find}
+        """@!{container_lookup}
 [ -n "$c" ] || { @!{containers} -a --format '{{.Status}}' | head -n 1 | as ended; exit; }
 docker network inspect --format "{{(index .Containers \\"$c\\").IPv4Address}}" docker_gwbridge | as address""",
-        find=find_container(service),
+        container_lookup=find_container(service),
         containers=docker_ps_command(service),
     )
 

@@ -54,8 +54,8 @@ class MemberTasks:
 def tasks_probe(service: str) -> Probe[MemberTasks]:
     """Build a probe for the tasks of a member's service. A member that is not running has none."""
     script = sh(
-        '@!{find}; docker exec "$c" sh -c @{measure} 2>/dev/null | as tasks',
-        find=find_container(service),
+        '@!{container_lookup}; docker exec "$c" sh -c @{measure} 2>/dev/null | as tasks',
+        container_lookup=find_container(service),
         measure=_MEASURE_TASKS,
     )
     return Probe(script, _parse_tasks)

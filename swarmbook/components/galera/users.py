@@ -110,7 +110,7 @@ _QUERY = (
     f"AND User REGEXP '^{USER_PATTERN}$'; "
     "SELECT 'whole'"
 )
-_SCRIPT = """@!{find}
+_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 echo "$c" | as container
 @!{select} 2>/dev/null | as logins"""
@@ -122,7 +122,7 @@ def logins_probe(service: str, names: Iterable[str], subject: str) -> Probe[Logi
     The probe returns None if the member does not serve.
     """
     query = _QUERY.replace("SUBJECT", subject).replace("NAMES", ", ".join(f"'{name}'" for name in names))
-    script = sh(_SCRIPT, find=find_container(service), select=select_command(query, "--raw"))
+    script = sh(_SCRIPT, container_lookup=find_container(service), select=select_command(query, "--raw"))
     # The rows have the hashes of the passwords.
     return Probe(script, read_logins, shown={"logins": WithoutOutput(query.partition(";")[0])})
 

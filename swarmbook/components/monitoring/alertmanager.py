@@ -134,10 +134,10 @@ def deliveries_probe(service: str) -> Probe[tuple[Counter[tuple[str, bool]], lis
         return counts, [each for each in facts["errors"] if each]
 
     script = sh(
-        """@!{find}
+        """@!{container_lookup}
 docker exec "$c" watch-prometheus notifications | as counters
 docker logs --tail 200 "$c" 2>&1 | grep 'receiver=test-\\|err="test-' | as errors""",
-        find=find_container(service),
+        container_lookup=find_container(service),
     )
     return Probe(script, read)
 
@@ -183,8 +183,8 @@ def send_test_alert(book: Book) -> list[Check]:
         '--annotation=next="No action is required."',
     ]
     add = sh(
-        '@!{find}; docker exec "$c" amtool --alertmanager.url=http://127.0.0.1:9093 alert add @{alert}',
-        find=find_container(service),
+        '@!{container_lookup}; docker exec "$c" amtool --alertmanager.url=http://127.0.0.1:9093 alert add @{alert}',
+        container_lookup=find_container(service),
         alert=alert,
     )
     host.run(add)

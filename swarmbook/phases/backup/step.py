@@ -311,10 +311,10 @@ _UNREPLICATED_TABLES_QUERY = (
 def unreplicated_tables_probe(service: str) -> Probe[tuple[str, ...]]:
     """Build a probe that lists the tables whose rows a backup of one member may lack."""
     script = sh(
-        """@!{find}
+        """@!{container_lookup}
 tables=$(@!{select}) || tables='could not be checked'
 echo "$tables" | as tables""",
-        find=find_container(service),
+        container_lookup=find_container(service),
         select=select_command(_UNREPLICATED_TABLES_QUERY),
     )
     return Probe(script, lambda facts: tuple(line(each) for each in facts["tables"] if each))

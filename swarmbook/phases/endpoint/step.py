@@ -171,10 +171,10 @@ def _containers_probe(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
     """Build a probe for the health of a node's endpoint containers, and for other processes on their ports."""
     parts = [
         sh(
-            """@!{find}
+            """@!{container_lookup}
 if [ -n "$c" ]; then docker inspect --format '{{.State.Health.Status}}' "$c" | as @{role}
 elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
-            find=find_container(endpoint_service(params, role)),
+            container_lookup=find_container(endpoint_service(params, role)),
             holder=port_owner_script(published_port(params, role), endpoint_service(params, role)),
             role=role,
             port=published_port(params, role),

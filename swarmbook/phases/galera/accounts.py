@@ -166,9 +166,9 @@ def _kill_sessions(book: Book, users: Sequence[str]) -> None:
     def kill_on_member(host: Host) -> None:
         # A member that is not Synced may reject the wsrep_sync_wait query. --force kills its sessions anyway.
         script = sh(
-            '@!{find}; [ -z "$c" ] || echo @{sql} | @!{client}',
+            '@!{container_lookup}; [ -z "$c" ] || echo @{sql} | @!{client}',
             client=client_command("--force", exec_options=["-i"]),
-            find=find_container(service_name(book.params, host.name)),
+            container_lookup=find_container(service_name(book.params, host.name)),
             sql=sql,
         )
         host.run(script, check=False)

@@ -82,12 +82,12 @@ def _highest_auto_increment(book: Book, table: Table) -> int:
 
 def _convert_command(service: str, table: Table, counter: int) -> Script:
     return sh(
-        "@!{find}; printf '%s' @{statements} | @!{client}",
+        "@!{container_lookup}; printf '%s' @{statements} | @!{client}",
         client=client_command("--database=mysql", "--delimiter=//", exec_options=["-i"]),
         statements=_CONVERT_SQL.format(
             database=table.database.encode().hex(), table=table.table.encode().hex(), counter=counter
         ),
-        find=find_container(service),
+        container_lookup=find_container(service),
     )
 
 

@@ -121,7 +121,7 @@ def _refuse_unrecorded_fence(source: Source, progress: MigrationProgress) -> Non
 def _prepare(target: Target, progress: MigrationProgress) -> MigrationProgress:
     """Copy the events and compare everything, while the source still accepts writes."""
     with open_source(target.book) as source:
-        compared = replication.compare_live(source, target)
+        equal_table_count = replication.compare_live(source, target)
         statuses = progress.event_statuses
         # An interrupted cutover may already have disabled the events.
         if not progress.fences:
@@ -134,7 +134,7 @@ def _prepare(target: Target, progress: MigrationProgress) -> MigrationProgress:
         replication.wait_for_replica(target)
         different = definition_differences(source, target, KINDS, progress.objects)
     require_no_differences(different, replication.RESTART_HINT)
-    return replace(progress, compared=compared, event_statuses=statuses)
+    return replace(progress, equal_table_count=equal_table_count, event_statuses=statuses)
 
 
 def _switch_writes(target: Target, progress: MigrationProgress, fences: dict[str, Fence]) -> MigrationProgress:

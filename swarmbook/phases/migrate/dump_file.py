@@ -103,13 +103,13 @@ def _folder_error(folder: Path) -> UsageError:
         problem += f" for each of its databases: {', '.join(databases)}"
     suffixes = [suffix for suffix in _SQL_SUFFIXES if any(file.name.endswith(suffix) for file in files)]
     is_sql = " -o ".join(f"-name '*{suffix}'" for suffix in suffixes)
-    find = f"find {shlex.quote(str(folder))} \\( {is_sql} \\)"
+    find_command = f"find {shlex.quote(str(folder))} \\( {is_sql} \\)"
     if len(databases) > 1:
-        find += f" \\( -name {shlex.quote(f'{database}.*')} -o -name {shlex.quote(f'{database}-schema*')} \\)"
+        find_command += f" \\( -name {shlex.quote(f'{database}.*')} -o -name {shlex.quote(f'{database}-schema*')} \\)"
     first = [f"-name '{pattern}'" for pattern in _FIRST_FILES if any(folder.rglob(pattern))]
     last = [f"-name '{pattern}'" for pattern in _LAST_FILES if any(folder.rglob(pattern))]
     rows = " ! ".join(["! -name '.*'", *first, *last])
-    lists = "; ".join(f"{find} {test} -print0 | sort -zV" for test in (*first, rows, *last))
+    lists = "; ".join(f"{find_command} {test} -print0 | sort -zV" for test in (*first, rows, *last))
     reader = "zstd" if files[0].suffix == ".zst" else "gzip"
     joined = shlex.quote(f"{folder}.joined.sql")
     command = f"""({lists}) | xargs -0 -n 1 sh -c '{reader} -cdf "$1" && echo' - > {joined}"""

@@ -311,8 +311,8 @@ class ImportDump(Step[_ImportState | None, Params]):
             Check("cluster", "loaded by this run", "-", loaded, ok=True),
         ]
         if seen.loaded:
-            compared = len(seen.loaded.staged.tables) if seen.loaded.staged else 0
-            checks.append(Check("cluster", "tables whose rows were compared", "-", str(compared), ok=True))
+            table_count = len(seen.loaded.staged.tables) if seen.loaded.staged else 0
+            checks.append(Check("cluster", "tables whose rows were compared", "-", str(table_count), ok=True))
         skipped = seen.loaded.skipped if seen.loaded else seen.contents.skipped
         return [*checks, *skipped.notes()]
 

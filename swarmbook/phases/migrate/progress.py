@@ -21,7 +21,7 @@ class MigrationProgress:
     Args:
         source: The source's addresses and databases.
         stage: The last completed stage: ``copy``, ``replicate``, ``cutover`` or ``back``; empty during the copy.
-        compared: The number of tables that were equal in the last comparison; None before it.
+        equal_table_count: The number of tables that were equal in the last comparison; None before it.
         source_position: The source's final GTID position.
         cluster_position: The cluster's GTID position at the cutover.
         pause_s: The time for which neither side accepted writes; None if the switch was interrupted.
@@ -34,7 +34,7 @@ class MigrationProgress:
 
     source: str = ""
     stage: str = ""
-    compared: int | None = None
+    equal_table_count: int | None = None
     source_position: str = ""
     cluster_position: str = ""
     pause_s: float | None = None
@@ -57,15 +57,19 @@ def read_cutovers(target: Target) -> list[MigrationProgress]:
 def _parse(entry: dict[str, Any]) -> MigrationProgress:
     objects = entry.pop("objects", None)
     fences = {address: Fence(**fence) for address, fence in entry.pop("fences", {}).items()}
-    progress = MigrationProgress(**entry, fences=fences)
+    equal_table_count = entry.pop("compared", None)
+    progress = MigrationProgress(**entry, fences=fences, equal_table_count=equal_table_count)
     return progress if objects is None else replace(progress, objects=[SchemaObject(**item) for item in objects])
 
 
 def save_progress(target: Target, progress: MigrationProgress) -> MigrationProgress:
     """Write the source's own entry and that of the latest migration, and return ``progress``."""
     source_id = f"{_JOURNAL_ID} {hashlib.sha256(progress.source.encode()).hexdigest()}"
-    target.write_journal_entry(source_id, **asdict(progress))
-    target.write_journal_entry(_JOURNAL_ID, **asdict(progress))
+    entry = asdict(progress)
+    # Earlier releases read and write this key.
+    entry["compared"] = entry.pop("equal_table_count")
+    target.write_journal_entry(source_id, **entry)
+    target.write_journal_entry(_JOURNAL_ID, **entry)
     return progress
 
 

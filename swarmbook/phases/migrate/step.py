@@ -252,18 +252,18 @@ def _copy(source: Source, target: Target, name: str, rehearsal: Rehearsal, *, li
     copy_events(source, target, {})
     # The comparison uses a new snapshot, which also reveals any writes to the source during the copy.
     advice = "stop all writes to both servers, and repeat the command"
-    compared = compare_offline(source, target, progress.objects, advice)
+    equal_table_count = compare_offline(source, target, progress.objects, advice)
     copy_events(source, target, event_statuses(source))
-    return save_progress(target, replace(progress, stage="copy", compared=compared))
+    return save_progress(target, replace(progress, stage="copy", equal_table_count=equal_table_count))
 
 
 def _verify_replica(source: Source, target: Target, progress: MigrationProgress) -> None:
     # Install the login again, because the operator may have corrected the password.
     replication.install_login(target, source)
-    compared = replication.compare_live(source, target)
+    equal_table_count = replication.compare_live(source, target)
     different = definition_differences(source, target, COPIED_KINDS, progress.objects)
     require_no_differences(different, replication.RESTART_HINT)
-    save_progress(target, replace(progress, compared=compared))
+    save_progress(target, replace(progress, equal_table_count=equal_table_count))
 
 
 class Migrate(Step[MigrationState, Params]):
@@ -320,7 +320,7 @@ class Migrate(Step[MigrationState, Params]):
             changes.append(Change("cluster", Action.COPY_DATABASES, source=progress.source, details=seen.details))
         elif progress.stage == "copy":
             changes.append(Change("cluster", Action.COMPARE, name=progress.source))
-        healthy = progress.compared is not None and all(check.ok for check in seen.checks)
+        healthy = progress.equal_table_count is not None and all(check.ok for check in seen.checks)
         if stage == "replicate" and (seen.rehearsal or (progress.stage == stage and not healthy)):
             changes.append(Change("cluster", Action.REPLICATE, source=progress.source))
         return changes
@@ -356,10 +356,12 @@ class Migrate(Step[MigrationState, Params]):
     def verify(self, wanted: Params, seen: MigrationState) -> list[Check]:
         if not seen.progress.source:
             return []
-        compared = seen.progress.compared
-        actual = "not compared" if compared is None else f"all {compared}"
+        equal_table_count = seen.progress.equal_table_count
+        actual = "not compared" if equal_table_count is None else f"all {equal_table_count}"
         return [
-            Check("cluster", "tables with equal rows, when last compared", "all", actual, ok=compared is not None),
+            Check(
+                "cluster", "tables with equal rows, when last compared", "all", actual, ok=equal_table_count is not None
+            ),
             *seen.checks,
             *seen.warnings,
         ]

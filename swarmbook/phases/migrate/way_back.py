@@ -153,9 +153,11 @@ def go_back(source: Source, target: Target, progress: MigrationProgress, fences:
     """Move the writes back to the source. The cluster stays read-only."""
     if progress.stage != "back":
         save_progress(target, progress)  # Make this the latest migration, which an interruption leaves to be finished.
-        compared = _stop_cluster_writes(source, target, progress)
+        equal_table_count = _stop_cluster_writes(source, target, progress)
         # From here on, a failure leaves the cluster read-only, because the source may already accept writes.
-        progress = save_progress(target, replace(progress, stage="back", compared=compared, finished=False))
+        progress = save_progress(
+            target, replace(progress, stage="back", equal_table_count=equal_table_count, finished=False)
+        )
     # A replica that is only stopped would start again with its server.
     source.server.rows("STOP SLAVE")
     source.server.rows("RESET SLAVE ALL")

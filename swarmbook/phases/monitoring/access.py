@@ -69,7 +69,7 @@ class DesiredAccess:
     tokens: Sequence[Token]
 
 
-_ACCOUNT_SCRIPT = """@!{find}
+_ACCOUNT_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 echo "$c" | as container
 @!{select} 2>/dev/null | as login"""
@@ -82,7 +82,8 @@ _ACCOUNT_QUERY = (
 def account_probe(service: str) -> Probe[AccountState | None]:
     """Build a probe for the account on the member of a service. The probe returns None if the member is not serving."""
     return Probe(
-        sh(_ACCOUNT_SCRIPT, find=find_container(service), select=select_command(_ACCOUNT_QUERY, "--raw")), parse_account
+        sh(_ACCOUNT_SCRIPT, container_lookup=find_container(service), select=select_command(_ACCOUNT_QUERY, "--raw")),
+        parse_account,
     )
 
 

@@ -63,11 +63,11 @@ def node_services_probe(params: Params) -> Probe[NodeServices]:
     script = sh(
         """cat @{line} 2>/dev/null | as line
 docker ps --filter @{stack} --format '{{.Label "com.docker.swarm.service.name"}}' | as running
-@!{find}
+@!{container_lookup}
 [ -z "$c" ] || docker inspect --format '{{.State.Health.Status}}' "$c" | as health""",
         line=_IDENTITY_FILE,
         stack=f"label=com.docker.stack.namespace={monitoring_stack(params)}",
-        find=find_container(prometheus),
+        container_lookup=find_container(prometheus),
     )
     known = {monitoring_service(params, part): part for part in MONITORING_SERVICES}
 

@@ -33,7 +33,7 @@ sed -n 's/^\\(uuid\\|seqno\\): */\\1 /p' "$d/data/grastate.dat" 2>/dev/null | as
 grep -c '^member:' "$d/data/gvwstate.dat" 2>/dev/null | as view
 cat "$d/reached" 2>/dev/null | as before
 tail -n 200 "$d/forks" 2>/dev/null | as forks
-@!{find}
+@!{container_lookup}
 [ -n "$c" ] || exit 0
 echo "$c" | as running
 docker exec "$c" cat /run/galera/position 2>/dev/null | as position
@@ -44,7 +44,7 @@ docker exec "$c" cat /run/galera/startup.json 2>/dev/null | as report
 
 def member_state_probe(params: Params, node: str) -> Probe[MemberState]:
     """Build a probe for the state of the member on a node."""
-    script = sh(_STATE_SCRIPT, folder=data_folder(params), find=find_container(service_name(params, node)))
+    script = sh(_STATE_SCRIPT, folder=data_folder(params), container_lookup=find_container(service_name(params, node)))
     return Probe(script, parse_member_state)
 
 

@@ -211,10 +211,10 @@ def _promote_running_server(book: Book, name: str, position: str) -> None:
     # MariaDB 11.4 and newer have a variable for each provider option, and reject setting wsrep_provider_options.
     book.fleet[name].run(
         sh(
-            "@!{find}; @!{new} || @!{old}",
+            "@!{container_lookup}; @!{new} || @!{old}",
             new=client_command("-e", "SET GLOBAL wsrep_provider_pc_bootstrap = ON"),
             old=client_command("-e", "SET GLOBAL wsrep_provider_options = 'pc.bootstrap=true'"),
-            find=find_container(service_name(book.params, name)),
+            container_lookup=find_container(service_name(book.params, name)),
         )
     )
     _wait_until_serving(book, [name])

@@ -78,7 +78,7 @@ _SOURCE_ROW_QUERY = (
     "SELECT 'row', source, hosts, login, start, wanted FROM swarmbook.following WHERE id = 1; "
     "SELECT 'history', history FROM swarmbook.following WHERE id = 1"
 )
-_REPLICATION_SCRIPT = """@!{find}
+_REPLICATION_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 @!{status} 2>/dev/null | as said
 @!{row} 2>/dev/null | as row
@@ -93,7 +93,7 @@ def standby_member_probe(params: Params, node: str) -> Probe[MemberReplication |
     """
     script: Script = sh(
         _REPLICATION_SCRIPT,
-        find=find_container(service_name(params, node)),
+        container_lookup=find_container(service_name(params, node)),
         status=select_command(_GTID_QUERY),
         row=select_command(_SOURCE_ROW_QUERY),
         origin=f"{data_folder(params)}/{RESTORED_GTIDS_FILE}",

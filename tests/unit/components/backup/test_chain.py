@@ -62,19 +62,19 @@ def replayed(restore_plan):
 
 def test_an_empty_repository_starts_the_first_chain():
     head = head_of(Contents(), OWNER, position(5))
-    assert head == Head(chain=1, last=0, fingerprinted=0, fingerprint="")
+    assert head == Head(chain=1, last=0, last_with_fingerprint=0, fingerprint="")
     assert choose_chain(head, position(5), "") == Chain(UUID, 1)
 
 
 def test_the_head_is_the_highest_transaction_whatever_its_date():
     segments = [segment(21, 30, hour=1, fingerprint="c"), segment(11, 20, hour=24, fingerprint="b")]
     contents = Contents([backup(10, hour=23, fingerprint="a")], segments)
-    assert head_of(contents, OWNER, position(30)) == Head(chain=1, last=30, fingerprinted=30, fingerprint="c")
+    assert head_of(contents, OWNER, position(30)) == Head(chain=1, last=30, last_with_fingerprint=30, fingerprint="c")
 
 
 def test_the_head_falls_back_to_the_last_entry_with_a_fingerprint():
     contents = Contents([backup(10, hour=0, fingerprint="a")], [segment(11, 20, hour=1)])
-    assert head_of(contents, OWNER, position(20)) == Head(chain=1, last=20, fingerprinted=10, fingerprint="a")
+    assert head_of(contents, OWNER, position(20)) == Head(chain=1, last=20, last_with_fingerprint=10, fingerprint="a")
 
 
 def test_the_head_ignores_other_clusters_other_histories_and_incomplete_backups():
@@ -96,7 +96,7 @@ def test_the_head_ignores_other_clusters_other_histories_and_incomplete_backups(
 def test_the_head_takes_no_number_or_fingerprint_from_an_earlier_chain():
     backups = [backup(10, hour=0), backup(15, hour=2, chain=2)]
     contents = Contents(backups, [segment(11, 30, hour=1, fingerprint="discarded")])
-    assert head_of(contents, OWNER, position(15)) == Head(chain=2, last=15, fingerprinted=0, fingerprint="")
+    assert head_of(contents, OWNER, position(15)) == Head(chain=2, last=15, last_with_fingerprint=0, fingerprint="")
 
 
 # -- rollbacks -----------------------------------------------------------------------------------------------------------
@@ -115,7 +115,7 @@ def test_the_head_takes_no_number_or_fingerprint_from_an_earlier_chain():
     ],
 )
 def test_a_rollback_starts_a_new_chain(log, fingerprint, chain, is_proven):
-    chosen = choose_chain(Head(chain=1, last=30, fingerprinted=30, fingerprint="archived"), log, fingerprint)
+    chosen = choose_chain(Head(chain=1, last=30, last_with_fingerprint=30, fingerprint="archived"), log, fingerprint)
     assert (chosen.number, chosen.is_proven) == (chain, is_proven)
     assert bool(chosen.rollback) == (chain == 2)
 
