@@ -38,7 +38,7 @@ def test_the_lab_preloads_the_images_that_the_cluster_runs(
 
     monkeypatch.setattr(provider, "ensure_image", lambda _, recipe: ("node" if recipe.name == "node" else f"{recipe.tag}-new", False))  # fmt: skip
     monkeypatch.setattr(provider, "has_verified_image", lambda _, tag: tag.endswith("-here"))
-    monkeypatch.setattr(provider, "preloaded_volume", packed)
+    monkeypatch.setattr(provider, "_preloaded_volume", packed)
     engine = SimpleNamespace(info=lambda: SimpleNamespace(id="x", labels=()), recording_to=lambda transcript: engine)
     monkeypatch.setattr(provider, "ensure_engine", lambda: engine)
     params, cluster = Params(), Cluster("lab", tmp_path)
