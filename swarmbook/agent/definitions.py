@@ -11,6 +11,7 @@ from pathlib import Path
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.drift import Digest
 from swarmbook.agent.schema_files import DATABASE_FILE, EVENTS_FILE, ROUTINES_FILE, SchemaFiles
+from swarmbook.agent.system_databases import SERVER_DATABASES, sql_list
 
 #: The digests must not depend on mariadb_settings. A locked table is read again in the next round.
 _SESSION_SETTINGS = (
@@ -19,9 +20,9 @@ _SESSION_SETTINGS = (
 )
 #: Timestamps, and an event's status and originator, differ between healthy members.
 _PROGRAM_QUERIES = {
-    ROUTINES_FILE: "SELECT CONCAT(LOWER(type), ' ', db, '.', name), sql_data_access, is_deterministic, security_type, "
+    ROUTINES_FILE: "SELECT CONCAT(LOWER(type), ' ', db, '.', name), sql_data_access, is_deterministic, security_type, "  # noqa: S608
     "MD5(param_list), MD5(returns), MD5(body), definer, sql_mode, comment, db_collation FROM mysql.proc "
-    "WHERE db NOT IN ('mysql', 'sys');",
+    f"WHERE db NOT IN {sql_list(SERVER_DATABASES)};",
     EVENTS_FILE: "SELECT CONCAT('event ', db, '.', name), MD5(body), definer, execute_at, interval_value, "
     "interval_field, starts, ends, on_completion, sql_mode, time_zone FROM mysql.event WHERE db <> 'mysql';",
 }
@@ -49,13 +50,13 @@ class FileContents:
     Args:
         table: The name of the file's table, if it has one.
         parents: The tables that its foreign keys reference. Renaming them changes the definition but not the file.
-        has_cascading_history: A foreign key changes the rows of this versioned table, at another time on each member.
+        is_versioned_with_cascade: A foreign key changes the rows of this versioned table, at another time on each member.
     """
 
     digests: Mapping[str, Digest] = field(default_factory=dict)
     table: str = ""
     parents: frozenset[str] = frozenset()
-    has_cascading_history: bool = False
+    is_versioned_with_cascade: bool = False
 
 
 def digest_of(*parts: object) -> str:
@@ -184,5 +185,5 @@ class DefinitionReader:
             {name: table_digest(definition, has_tablespace=stamp is not None and stamp.has_tablespace)},
             table=names[1],
             parents=frozenset(parent.replace("``", "`") for parent in _REFERENCED_TABLE.findall(definition)),
-            has_cascading_history=bool(_CASCADE.search(definition) and _VERSIONING.search(definition)),
+            is_versioned_with_cascade=bool(_CASCADE.search(definition) and _VERSIONING.search(definition)),
         )

@@ -9,22 +9,23 @@ import contextlib
 import math
 import time
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any
 
-from swarmbook.agent import peers
+from swarmbook.agent import datadir, peers
 from swarmbook.agent.catalog import BUCKETS, Catalog, Snapshot
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, Verdict, next_verdict
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, UNCOMPARED
 from swarmbook.agent.stalls import Progress
-from swarmbook.agent.uncompared import Markers
 
 #: Seconds after a build in which the last member may not have read its new index yet.
 _INDEX_BUILD_MARGIN_S = 10.0
-#: Seconds in which every member notices a difference, and reads the object again.
+#: A difference is reported only after it has lasted this many seconds. By then, every member has read the object again,
+#: so a schema change that was still being applied causes no false report.
 _CONFIRMATION_S = 8.0
 _IDLE_INTERVAL_S = 2.0
 _BUSY_INTERVAL_S = 1.0
@@ -33,6 +34,42 @@ _DISCONNECT_AFTER_S = 30.0
 _BUCKETS_PER_ROUND = 32
 #: The number of names that the status and the metrics list.
 _MAX_LISTED = 10
+#: The number of marker files that a member offers to the others.
+_MAX_SHARED_MARKERS = 10
+_MAX_MARKER_LENGTH = 400
+
+
+class Markers:
+    """One member's files that name the tables whose rows may differ. ``swarmbook verify --deep`` removes them.
+
+    ``safe_ddl.so`` writes such a file on the member that received the statement, and names it after the statement's
+    position. The other members copy it, so that the finding outlives that member's node.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._seen: set[str] = set()
+
+    def read(self) -> dict[str, str]:
+        """Return the contents of each file, by position."""
+        return {file.name: datadir.read(file) for file in self._folder.glob("*") if file.name.isdecimal()}
+
+    def to_share(self, position: int) -> dict[str, str]:
+        """Return the files of the statements that have ended. A statement that fails removes its file."""
+        ended = [(name, text) for name, text in sorted(self.read().items()) if int(name) <= position]
+        return dict(ended[:_MAX_SHARED_MARKERS])
+
+    def copy(self, offers: Iterable[Any]) -> None:
+        """Copy the files that other members offer.
+
+        Each file is copied only once. Otherwise, an outdated offer would bring back a file that `verify` has removed.
+        """
+        self._seen.update(self.read())
+        for offer in offers:
+            for name, text in offer.items() if isinstance(offer, Mapping) else ():
+                if name not in self._seen and name.isascii() and name.isdecimal():
+                    datadir.write(self._folder / name, str(text)[:_MAX_MARKER_LENGTH])
+                    self._seen.add(name)
 
 
 @dataclass(frozen=True)
@@ -143,8 +180,8 @@ class SchemaMonitor:
         self._markers.copy(peer.get("markers") for peer in self._peer_summaries().values())
         self._shared_markers = self._markers.to_share(position)
         tables = sorted({table for text in self._markers.read().values() for table in text.splitlines()})
-        histories = [f"the history of {table}" for table in sorted(self._catalog.cascading_histories)]
-        self.findings = replace(self.findings, uncompared=(*tables, *histories)[:_MAX_LISTED])
+        old_versions = [f"the history of {table}" for table in sorted(self._catalog.cascading_versioned_tables)]
+        self.findings = replace(self.findings, uncompared=(*tables, *old_versions)[:_MAX_LISTED])
 
     def _compare(self, snapshot: Snapshot) -> None:
         scope = self.summary()["scope"]

@@ -13,7 +13,7 @@ from typing import Any
 from swarmbook.components.backup.logs import BinlogPosition, Member, binlogs_probe, fingerprint_probe
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import last_seqno_of, missing_spans
-from swarmbook.model.snapshots import Snapshot, timeline_of
+from swarmbook.model.snapshots import Snapshot, history_id
 from swarmbook.ssh.probe import Probe
 
 #: Runs a probe against the member on a node.
@@ -27,19 +27,19 @@ class Chain:
     """The chain to which the cluster's next backup or segment belongs.
 
     Args:
-        number: See :func:`~swarmbook.model.snapshots.timeline_of`.
+        number: See :func:`~swarmbook.model.snapshots.history_id`.
         rollback: The evidence that the cluster has left the archive's latest chain; empty if there is none.
         is_proven: A member has the last archived transaction, with the same contents.
     """
 
-    history: str
+    cluster_uuid: str
     number: int = 1
     rollback: str = ""
     is_proven: bool = False
 
     @property
-    def timeline(self) -> str:
-        return timeline_of(self.history, self.number)
+    def history(self) -> str:
+        return history_id(self.cluster_uuid, self.number)
 
 
 @dataclass(frozen=True)
@@ -48,14 +48,14 @@ class Head:
 
     Args:
         last: The highest transaction number in its backups and segments.
-        fingerprinted: The highest number with a fingerprint, or 0.
+        last_with_fingerprint: The highest number with a fingerprint, or 0.
         before_gaps: The numbers and fingerprints of the transactions after which the archive has a gap. A member whose
             logs begin after a rollback cannot notice that rollback, and its first upload leaves such a gap.
     """
 
     chain: int
     last: int
-    fingerprinted: int
+    last_with_fingerprint: int
     fingerprint: str
     before_gaps: tuple[tuple[int, str], ...] = ()
 
@@ -65,7 +65,7 @@ def head_of(contents: Contents, owner: str, log: BinlogPosition) -> Head:
     segments = [
         segment
         for segment in contents.segments
-        if (segment.owner, segment.history, segment.source) == (owner, log.history, log.source)
+        if (segment.owner, segment.cluster_uuid, segment.source) == (owner, log.cluster_uuid, log.source)
     ]
     entries = [
         (max(segment.chain, 1), segment.span[1] if segment.span else 0, segment.fingerprint) for segment in segments
@@ -73,18 +73,20 @@ def head_of(contents: Contents, owner: str, log: BinlogPosition) -> Head:
     entries += [
         (max(backup.chain, 1), last_seqno_of(backup, log.source) or 0, backup.fingerprint)
         for backup in contents.snapshots
-        if backup.complete and (backup.owner, backup.history) == (owner, log.history)
+        if backup.complete and (backup.owner, backup.cluster_uuid) == (owner, log.cluster_uuid)
     ]
     chain, last, _ = max(entries, default=(1, 0, ""))
     fingerprints = {number: fingerprint for own, number, fingerprint in entries if own == chain and fingerprint}
-    fingerprinted = max(fingerprints, default=0)
-    gaps = missing_spans((segment for segment in segments if max(segment.chain, 1) == chain), 0, fingerprinted)
+    last_with_fingerprint = max(fingerprints, default=0)
+    gaps = missing_spans((segment for segment in segments if max(segment.chain, 1) == chain), 0, last_with_fingerprint)
     before_gaps = [
         (number, fingerprint)
         for number, fingerprint in sorted(fingerprints.items())
         if any(first <= number + 1 <= end for first, end in gaps)
     ]
-    return Head(chain, last, fingerprinted, fingerprints.get(fingerprinted, ""), tuple(before_gaps[-_MAX_GAPS:]))
+    return Head(
+        chain, last, last_with_fingerprint, fingerprints.get(last_with_fingerprint, ""), tuple(before_gaps[-_MAX_GAPS:])
+    )
 
 
 def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
@@ -92,16 +94,16 @@ def choose_chain(head: Head, log: BinlogPosition, fingerprint: str) -> Chain:
 
     Args:
         log: The cluster's position, read after the repository was listed.
-        fingerprint: The cluster's fingerprint of the transaction ``head.fingerprinted``; empty if it is unknown.
+        fingerprint: The cluster's fingerprint of the transaction ``head.last_with_fingerprint``; empty if it is unknown.
     """
     highest = max(log.used, log.number)
     if head.last > highest:
         rollback = f"the archive reaches GTID {log.source}-{head.last}, but the cluster is at {log.source}-{highest}"
     elif fingerprint and fingerprint != head.fingerprint:
-        rollback = _describe_difference(log, head.fingerprinted)
+        rollback = _describe_difference(log, head.last_with_fingerprint)
     else:
-        return Chain(log.history, head.chain, is_proven=bool(fingerprint))
-    return Chain(log.history, head.chain + 1, rollback)
+        return Chain(log.cluster_uuid, head.chain, is_proven=bool(fingerprint))
+    return Chain(log.cluster_uuid, head.chain + 1, rollback)
 
 
 def _describe_difference(log: BinlogPosition, number: int) -> str:
@@ -111,7 +113,7 @@ def _describe_difference(log: BinlogPosition, number: int) -> str:
 def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owner: str, log: BinlogPosition) -> Chain:
     """Compare the end of the archive with the first member whose logs reach back that far."""
     if not log.on:
-        return Chain(log.history)
+        return Chain(log.cluster_uuid)
     head = head_of(contents, owner, log)
 
     def in_cluster(number: int) -> str:
@@ -119,8 +121,8 @@ def find_chain(ask: Ask, members: Mapping[str, Member], contents: Contents, owne
 
     for number, archived in head.before_gaps:
         if in_cluster(number) not in ("", archived):
-            return Chain(log.history, head.chain + 1, _describe_difference(log, number))
-    return choose_chain(head, log, in_cluster(head.fingerprinted))
+            return Chain(log.cluster_uuid, head.chain + 1, _describe_difference(log, number))
+    return choose_chain(head, log, in_cluster(head.last_with_fingerprint))
 
 
 def fingerprint_of(ask: Ask, node: str, member: Member, number: int) -> str:

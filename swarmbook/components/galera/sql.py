@@ -31,9 +31,8 @@ from swarmbook.params.accounts import password_name
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
 
-#: The account that swarmbook uses for verification, and the only schema that it may write to.
+#: The account that swarmbook uses for verification.
 VERIFIER = "swarmbook"
-VERIFY_SCHEMA = "swarmbook_verify"
 _TLS_OPTIONS = (
     "--ssl-verify-server-cert --ssl-cert=OPERATOR.pem   # through an SSH tunnel, with a temporary certificate"
 )
@@ -115,10 +114,10 @@ class ContainerAddress:
 def container_address_probe(service: str) -> Probe[ContainerAddress]:
     """Build a probe for a service's container address on the bridge. The node cannot reach overlay addresses."""
     script = sh(
-        """@!{find}
+        """@!{container_lookup}
 [ -n "$c" ] || { @!{containers} -a --format '{{.Status}}' | head -n 1 | as ended; exit; }
 docker network inspect --format "{{(index .Containers \\"$c\\").IPv4Address}}" docker_gwbridge | as address""",
-        find=find_container(service),
+        container_lookup=find_container(service),
         containers=docker_ps_command(service),
     )
 

@@ -11,6 +11,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
@@ -301,8 +302,8 @@ def _ids_to_forget(backups: list[Snapshot], segments: list[Segment]) -> list[str
 #: Finds the tables that a backup may not cover. Galera replicates the rows of engines other than InnoDB only if
 #: wsrep_mode enables that, and the rows of MEMORY tables are never backed up.
 _UNREPLICATED_TABLES_QUERY = (
-    "SELECT CONCAT(table_schema, '.', table_name, ' (', engine, ')') FROM information_schema.tables "
-    "WHERE table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') AND engine NOT IN ('InnoDB', 'BLACKHOLE') "
+    "SELECT CONCAT(table_schema, '.', table_name, ' (', engine, ')') FROM information_schema.tables "  # noqa: S608 - constants
+    f"WHERE {holds_data_sql('table_schema')} AND engine NOT IN ('InnoDB', 'BLACKHOLE') "
     "AND NOT FIND_IN_SET(CONCAT('REPLICATE_', UPPER(engine)), @@wsrep_mode) ORDER BY 1 LIMIT 100"
 )
 
@@ -310,10 +311,10 @@ _UNREPLICATED_TABLES_QUERY = (
 def unreplicated_tables_probe(service: str) -> Probe[tuple[str, ...]]:
     """Build a probe that lists the tables whose rows a backup of one member may lack."""
     script = sh(
-        """@!{find}
+        """@!{container_lookup}
 tables=$(@!{select}) || tables='could not be checked'
 echo "$tables" | as tables""",
-        find=find_container(service),
+        container_lookup=find_container(service),
         select=select_command(_UNREPLICATED_TABLES_QUERY),
     )
     return Probe(script, lambda facts: tuple(line(each) for each in facts["tables"] if each))
@@ -376,7 +377,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str, contents
         # backup began.
         _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
         source = Member(container, log)
-        others = {name: other for name, other in members.items() if other.log.history == log.history}
+        others = {name: other for name, other in members.items() if other.log.cluster_uuid == log.cluster_uuid}
         chain = find_chain(ask, others | {node: source}, contents, owner_of(book), log)
         replicated = cluster_replicated_gtids(members)
         metadata = replace(template, source=log.source, replicated_gtids=replicated, chain=chain.number)

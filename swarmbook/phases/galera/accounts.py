@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from swarmbook.agent.system_databases import VERIFY_SCHEMA
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
@@ -21,7 +22,7 @@ from swarmbook.components.galera.declared import (
 )
 from swarmbook.components.galera.members import client_command, find_container, service_name
 from swarmbook.components.galera.root_session import run_as_root
-from swarmbook.components.galera.sql import VERIFIER, VERIFY_SCHEMA
+from swarmbook.components.galera.sql import VERIFIER
 from swarmbook.components.galera.users import Login, Logins, account_statements, logins_probe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -165,9 +166,9 @@ def _kill_sessions(book: Book, users: Sequence[str]) -> None:
     def kill_on_member(host: Host) -> None:
         # A member that is not Synced may reject the wsrep_sync_wait query. --force kills its sessions anyway.
         script = sh(
-            '@!{find}; [ -z "$c" ] || echo @{sql} | @!{client}',
+            '@!{container_lookup}; [ -z "$c" ] || echo @{sql} | @!{client}',
             client=client_command("--force", exec_options=["-i"]),
-            find=find_container(service_name(book.params, host.name)),
+            container_lookup=find_container(service_name(book.params, host.name)),
             sql=sql,
         )
         host.run(script, check=False)
