@@ -170,7 +170,7 @@ check-crate: ## validate a run's RO-Crate metadata (CRATE_CONTEXTS=FOLDER CRATE_
 
 .PHONY: check-shell
 check-shell: $(DEV)
-	@$(BIN)/shellcheck .ci/run tools/*.sh swarmbook/diagnosis/*.sh $$(grep -rlIE '^#!.*[/ ](ba|da)?sh( |$$)' swarmbook/images)
+	@$(BIN)/shellcheck -x -P SCRIPTDIR .ci/run tools/*.sh swarmbook/diagnosis/*.sh $$(grep -rlIE '^#(!.*[/ ]| shellcheck shell=)(ba|da)?sh( |$$)' swarmbook/images)
 
 .PHONY: words
 words:

@@ -17,6 +17,7 @@ names another cluster gets 503, because this address may have belonged to a memb
 from __future__ import annotations
 
 import json
+import os
 import threading
 import time
 from collections.abc import Callable
@@ -132,6 +133,7 @@ class Publisher:
                 "lagging": self._progress().lags,
                 "position": status.position,
                 "schema": self.schema_monitor.summary() | vars(self.schema_monitor.findings),
+                "corrections": os.environ.get("GALERA_CORRECTIONS") != "no",
                 "lost_names": self.lost_names.members,
                 "clock": time.time(),
                 # Keep this key: without it, members of release 0.1.0 ignore the response's "forks".

@@ -44,6 +44,7 @@ def status(params: Params, as_json: bool) -> None:
         status_table,
     )
     from swarmbook.diagnosis.status import status as query_status
+    from swarmbook.model.corrections import describe_modes
     from swarmbook.phases import certificates
 
     require_machines(params, "status")
@@ -61,10 +62,12 @@ def status(params: Params, as_json: bool) -> None:
     )
     table = status_table(rows)
     if as_json:
-        say(json.dumps(table.to_json(), indent=2))
+        nodes = [cells | {"mariadb_corrections": row.has_corrections} for cells, row in zip(table.to_json(), rows)]
+        say(json.dumps(nodes, indent=2))
     else:
         sections = [
             table.to_text(terminal_width()),
+            describe_modes({row.node: row.has_corrections for row in rows if row.has_corrections is not None}),
             f"Certificates expire in: {certificates.summary(book.cluster)}",
             restorable_summary(book),
             problem or f"How to connect:\n{connection_instructions(book, rows)}",

@@ -30,11 +30,13 @@ from swarmbook.components.monitoring.alertmanager import deliveries_probe
 from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.images.releases import DEFAULT_VERSION
+from swarmbook.model.corrections import HAS_CORRECTIONS, describe_modes
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood
 from swarmbook.state.kit import is_exported
 
 _DEFAULT_POOL_MB = 128
+_MODE_REQUIREMENT = "corrections"
 
 
 @dataclass(frozen=True)
@@ -46,12 +48,14 @@ class Server:
         pool_mb: The size of its buffer pool.
         auto_pool_mb: The size that automatic sizing would choose.
         shared: Its node is a lab container.
+        has_corrections: It is not a stock server.
     """
 
     binlog: bool
     pool_mb: int
     auto_pool_mb: int
     shared: bool = False
+    has_corrections: bool = True
 
 
 class Facts:
@@ -71,15 +75,15 @@ class Facts:
         """The members, by node."""
 
         def ask(host: Host) -> Server:
-            query = "SELECT JSON_ARRAY(@@log_bin + 0, @@innodb_buffer_pool_size >> 20)"
+            query = f"SELECT JSON_ARRAY(@@log_bin + 0, @@innodb_buffer_pool_size >> 20, ({HAS_CORRECTIONS}) + 0)"
             rows = host.ask(query_probe(service_name(self.params, host.name), query, lambda *row: [*map(number, row)]))
             if not rows:
                 raise WorldError(f"the member on {host.name} does not respond", next="swarmbook status PARAMS")
             with understood(host.name):
-                ((binlog, pool_mb),) = rows
+                ((binlog, pool_mb, corrections),) = rows
             machine = host.ask(machine_probe(self.params))
             auto = sizes_for(machine, len(self.book.cluster.nodes))
-            return Server(bool(binlog), pool_mb, auto.buffer_pool_mb, machine.shared)
+            return Server(bool(binlog), pool_mb, auto.buffer_pool_mb, machine.shared, has_corrections=bool(corrections))
 
         return self.book.fleet.each(ask, self.params.members())
 
@@ -151,6 +155,11 @@ class Finding:
 def _check_servers(facts: Facts, what: str, fails: Callable[[Server], bool]) -> Result:
     nodes = [node for node, server in facts.servers.items() if fails(server)]
     return not nodes, f"{', '.join(nodes)}: {what}" if nodes else "all members"
+
+
+def _check_mode(facts: Facts) -> Result:
+    modes = {node: server.has_corrections for node, server in facts.servers.items()}
+    return set(modes.values()) == {facts.params.mariadb_corrections}, describe_modes(modes)
 
 
 def _check_at_least_three(names: Sequence[str], noun: str) -> Result:
@@ -254,6 +263,12 @@ REQUIREMENTS = (
         lambda facts: _check_servers(facts, "off", lambda server: not server.binlog),
     ),
     Requirement(
+        _MODE_REQUIREMENT,
+        "all members run in the mode that mariadb_corrections selects",
+        "swarmbook run PARAMS",
+        _check_mode,
+    ),
+    Requirement(
         "monitoring",
         "Prometheus monitors the cluster",
         f"set with_watch: true; {_RUN_ADVICE}",
@@ -325,6 +340,7 @@ def report(cluster: str, findings: Sequence[Finding], *, brief: bool = False) ->
     """List the unmet requirements with their fixes, followed by a one-line summary. With ``brief``, only that line."""
     unmet = [each for each in findings if not each.ok]
     summary = f"{cluster}: {len(findings) - len(unmet)} of {len(findings)} production requirements met"
+    summary += "".join(f"; {each.actual}" for each in findings if each.name == _MODE_REQUIREMENT and each.ok)
     if brief:
         return summary + (f"; unmet: {', '.join(each.name for each in unmet)}" if unmet else "")
     items = (

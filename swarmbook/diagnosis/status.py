@@ -48,6 +48,7 @@ class NodeStatus:
         divergence: The objects in which its member differs, or may differ, from the others; usually empty.
         name_lost_on: The nodes on which its member's name does not resolve; usually empty.
         names_unchecked: Whether the lookup of the members' names failed on this node.
+        has_corrections: Whether its member runs with swarmbook's corrections; None if its agent does not respond.
     """
 
     node: str
@@ -67,6 +68,7 @@ class NodeStatus:
     divergence: str = ""
     name_lost_on: tuple[str, ...] = ()
     names_unchecked: bool = False
+    has_corrections: bool | None = None
 
     @property
     def reachable(self) -> bool:
@@ -203,6 +205,7 @@ def status(book: Book) -> list[NodeStatus]:
                 stall=agent_status.stall,
                 impairment=agent_status.impairment,
                 divergence=_describe_divergence(agent_status),
+                has_corrections=agent_status.has_corrections,
             )
         except SwarmbookError as error:
             return NodeStatus(host.name, f"{type(error).__name__}: {(error.seen or error.what).splitlines()[0]}")

@@ -12,6 +12,7 @@ from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.text import format_count, format_hosts
 from swarmbook.model import states
 from swarmbook.model.checks import Check, alike
+from swarmbook.model.corrections import describe_modes, recorded_modes
 from swarmbook.model.record import Approved, Record
 from swarmbook.model.results import StepRecord, count_changes
 from swarmbook.model.transcript import Command
@@ -57,6 +58,8 @@ def summary_section(record: Record, signature: str) -> Markup:
     if record.note:
         parts.append(tag("p", tag("b", record.note)))
     parts += [tag("p", _authorization(record)), tag("p", _describe_counts(record))]
+    if mode := describe_modes(recorded_modes(check for step in record.steps for check in step.checks)):
+        parts.append(tag("p", f"{mode}."))
     if skipped := [
         step.heading for step in record.steps if step.status == states.NOT_RUN and record.status == states.PARTIAL
     ]:

@@ -62,6 +62,7 @@ class AgentStatus:
         differing: Some objects whose definitions differ from those of the majority.
         uncompared: Some tables that a schema change may have given different rows on the members.
         lost_names: The serving members whose names do not resolve on this node.
+        has_corrections: The member is not a stock server.
     """
 
     container: str
@@ -81,6 +82,7 @@ class AgentStatus:
     differing: tuple[str, ...] = ()
     uncompared: tuple[str, ...] = ()
     lost_names: tuple[str, ...] = ()
+    has_corrections: bool = True
 
     @property
     def role(self) -> str:
@@ -143,6 +145,7 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         differing=tuple(line(str(name)) for name in schema.get("differing", ())),
         uncompared=tuple(line(str(name)) for name in schema.get("uncompared", ())),
         lost_names=tuple(name(str(member)) for member in data.get("lost_names", ())),
+        has_corrections=data.get("corrections") is not False,
     )
 
 

@@ -29,6 +29,7 @@ class Fault:
         target_s: The target for the longest time without a commit; None if there is no target.
         limit_s: The drill fails if commits pause for longer than this. None if the fault stops a majority of the
             members or is exempt from the limit.
+        needs_corrections: The stock server would evict the writer.
     """
 
     description: str
@@ -39,6 +40,7 @@ class Fault:
     manual_action: str = "None."
     target_s: float | None = None
     limit_s: float | None = MAX_PAUSE_S
+    needs_corrections: bool = False
 
 
 def _switch_writer(lab: DrillLab) -> list[str]:
@@ -397,6 +399,7 @@ FAULTS: Mapping[str, Fault] = {
         seconds=40,
         symptoms="The statement succeeds.",
         automatic_recovery="The view belongs to the application's account.",
+        needs_corrections=True,
     ),
     "outvoted": Fault(
         "Both readers fail to apply a commit",

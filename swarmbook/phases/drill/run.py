@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from swarmbook.agent.evs_timeouts import LONG_TIMEOUTS
-from swarmbook.base.errors import SwarmbookError, WaitTimeout
+from swarmbook.base.errors import SwarmbookError, UsageError, WaitTimeout
 from swarmbook.base.external_errors import to_swarmbook_error
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -19,6 +19,7 @@ from swarmbook.components.workload.connections import SshConnector, member_conne
 from swarmbook.components.workload.folder import workload_lock
 from swarmbook.components.workload.run import WorkloadResult, drop_tables, run_workload, verify_journals
 from swarmbook.model.checks import CheckTable
+from swarmbook.model.corrections import HAS_CORRECTIONS
 from swarmbook.phases.drill.faults import FAULTS
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.timeline import (
@@ -196,6 +197,15 @@ class DrillResult:
     samples: Mapping[str, Sequence[Sample]] = field(default_factory=dict)
 
 
+def _require_corrections(lab: DrillLab, name: str) -> None:
+    if lab.sql(lab.writer, f"SELECT {HAS_CORRECTIONS}").strip() != "1":
+        raise UsageError(
+            f"the drill {name} tests a correction, and would evict the writer of a stock server; nothing was changed",
+            where="mariadb_corrections",
+            next="choose another fault; or set mariadb_corrections: true, and then: swarmbook run PARAMS",
+        )
+
+
 def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters], None]) -> DrillResult:
     """Inject one fault into a lab while the workload runs.
 
@@ -206,13 +216,15 @@ def run_drill(book: Book, name: str, seed: int, on_progress: Callable[[Counters]
         on_progress: Receives the workload's counters about once a second.
 
     Raises:
-        UsageError: The cluster is not a lab.
+        UsageError: The cluster is not a lab, or the fault requires the corrections.
         OutOfOrder: The cluster is not healthy, or has no endpoint.
         LockHeld: Another workload is running.
     """
     fault = FAULTS[name]
     rng = random.Random(f"{name} {seed}")
     lab = DrillLab(book, rng)
+    if fault.needs_corrections:
+        _require_corrections(lab, name)
     delay_s = rng.uniform(*_DELAY_RANGE_S)
     hit: list[str] = []
     wrong: list[str] = []

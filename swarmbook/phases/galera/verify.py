@@ -30,6 +30,7 @@ from swarmbook.components.galera.sql import address_of, connect
 from swarmbook.components.galera.tables import check_replicated, unsafe_tables_probe
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
+from swarmbook.model.corrections import HAS_CORRECTIONS, mode_checks
 from swarmbook.model.deployed import MaterialKind, parse_deployed_software
 from swarmbook.model.released_checks import id_of
 from swarmbook.phases.galera.accounts import account_drift_checks
@@ -61,6 +62,7 @@ class _MemberReport:
     plaintext_login: str
     version: str
     writable: bool
+    has_corrections: bool
 
 
 def _member_count(book: Book) -> int:
@@ -85,8 +87,8 @@ def check_members(book: Book) -> CheckTable:
             names = ", ".join(f"'{name}'" for name in (*_STATUS_VARIABLES, "Ssl_version"))
             cursor.execute(f"SHOW STATUS WHERE Variable_name IN ({names})")
             status = {str(key): line(str(value)) for key, value in cursor.fetchall()}
-            cursor.execute("SELECT @@innodb_flush_log_at_trx_commit, VERSION(), @@read_only")
-            flush, version, read_only = (line(str(value)) for value in cursor.fetchone())
+            cursor.execute(f"SELECT @@innodb_flush_log_at_trx_commit, VERSION(), @@read_only, {HAS_CORRECTIONS}")
+            flush, version, read_only, corrections = (line(str(value)) for value in cursor.fetchone())
         try:
             with connect(book, host.name, tls=False, at=address):
                 plaintext = "accepted"
@@ -99,6 +101,7 @@ def check_members(book: Book) -> CheckTable:
             plaintext_login=plaintext,
             version=version,
             writable=read_only == "0",
+            has_corrections=corrections == "1",
         )
 
     reports = book.fleet.each(query_member, members)
@@ -149,6 +152,7 @@ def check_members(book: Book) -> CheckTable:
         save_positions(
             book.cluster, book.params.mariadb_cluster_name, {name: _position(reports[name]) for name in reports}
         )
+    rows += mode_checks({name: report.has_corrections for name, report in reports.items()})
     # Compare only if all members are ready. A member outside the primary component cannot catch up with the others, and
     # has already failed a check.
     if len(members) > 1 and all(report.status["wsrep_ready"] == "ON" for report in reports.values()):

@@ -141,6 +141,7 @@ def _run_batch(
             session.run(sql)
         elif change := warnings.first_change(session.warnings_of(sql)):
             return f"{label}: {change}"
+        session.run(b"COMMIT")
     except SqlFailed as error:
         return describe_failure(label, error)
     return ""
@@ -177,7 +178,8 @@ def load(target: Target, statements: Iterable[LoadStatement], size: int, warning
         session.connection.in_bulk("load the definitions and rows, in batches of statements"),
         doing(target.node, "loading") as show,
     ):
-        session.rows("SET max_error_count = 65535")
+        # With autocommit, Galera does not replicate a statement that is the first to open a sequence.
+        session.rows("SET max_error_count = 65535, autocommit = 0")
         select = database_selector(target, session, user_databases(target.server))
         for batch in _batches(statements):
             await_batch()
