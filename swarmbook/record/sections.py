@@ -58,7 +58,7 @@ def summary_section(record: Record, signature: str) -> Markup:
     if record.note:
         parts.append(tag("p", tag("b", record.note)))
     parts += [tag("p", _authorization(record)), tag("p", _describe_counts(record))]
-    if mode := describe_modes(recorded_modes(check for step in record.steps for check in step.checks)):
+    if mode := describe_modes(recorded_modes(check for _, check in record.checks)):
         parts.append(tag("p", f"{mode}."))
     if skipped := [
         step.heading for step in record.steps if step.status == states.NOT_RUN and record.status == states.PARTIAL

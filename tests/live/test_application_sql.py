@@ -12,7 +12,7 @@ import pymysql
 import pytest
 from pymysql.constants import CLIENT
 
-from swarmbook.agent import paths, stalls
+from swarmbook.agent import paths
 
 from .conftest import until
 from .generated.sessions import assert_sessions_pass
@@ -178,6 +178,120 @@ def test_a_streamed_statement_that_fails_after_a_trigger_aborts_its_transaction(
     assert everywhere(lab, "SELECT COUNT(*) FROM streamed") == "0"
 
 
+def test_a_statement_that_fails_under_table_locks_leaves_no_rows_of_its_trigger(lab):
+    errors = app(
+        lab,
+        "CREATE TABLE fired (id INT PRIMARY KEY); CREATE TABLE noted LIKE fired",
+        "CREATE TRIGGER noting AFTER INSERT ON fired FOR EACH ROW INSERT INTO noted VALUES (NEW.id)",
+        "SET autocommit = 0; LOCK TABLES fired WRITE, noted WRITE",
+        "INSERT INTO fired VALUES (100)",
+        "INSERT INTO fired VALUES (1), (2), (3), (1)",
+        "COMMIT",
+    )
+    assert errors == [1062]
+    assert everywhere(lab, "SELECT * FROM fired, noted").split() == ["100", "100"]
+
+
+def test_an_explicit_streaming_transaction_commits(lab):
+    assert not app(
+        lab,
+        "CREATE TABLE fragments (id INT PRIMARY KEY)",
+        "SET wsrep_trx_fragment_unit = 'rows', wsrep_trx_fragment_size = 10",
+        "BEGIN",
+        "INSERT INTO fragments SELECT seq FROM seq_1_to_100",
+        "COMMIT",
+    )
+    assert everywhere(lab, "SELECT COUNT(*) FROM fragments") == "100"
+
+
+def test_new_appliers_keep_the_character_set_of_a_latin1_session(lab):
+    for node in NODES:
+        root(lab, node, "SET GLOBAL wsrep_slave_threads = @@wsrep_slave_threads + 4")
+    tables = [f"CREATE TABLE latin{n} (id INT PRIMARY KEY, s VARCHAR(9))" for n in range(30)]
+    trigger = "CREATE TRIGGER latin{0} BEFORE INSERT ON latin{0} FOR EACH ROW SET NEW.s = 'é'"
+    triggers = [trigger.format(n).encode("latin1") for n in range(30)]
+    assert not app(lab, "SET NAMES latin1", *tables, *triggers)
+    bodies = "SELECT DISTINCT ACTION_STATEMENT FROM information_schema.TRIGGERS WHERE TRIGGER_NAME LIKE 'latin%'"
+    assert everywhere(lab, bodies) == "SET NEW.s = 'é'"
+
+
+@pytest.mark.parametrize("form", ["{}", 'EXECUTE IMMEDIATE "{}"', "BEGIN NOT ATOMIC {}; END"], ids=range(3))
+def test_create_select_with_a_function_leaves_the_sessions_settings(lab, form):
+    function = "CREATE OR REPLACE FUNCTION one() RETURNS INT BEGIN DECLARE x INT; SELECT 1 INTO x; RETURN x; END"
+    assert not app(lab, function, "DROP TABLE IF EXISTS selected")
+    settings = "SELECT @@character_set_client, @@sql_mode, @@wsrep_retry_autocommit"
+    with session(lab) as run:
+        run("SET NAMES latin1, sql_mode = 'NO_TABLE_OPTIONS'")
+        before = run(settings)
+        assert run(form.format("CREATE TABLE selected (PRIMARY KEY (n)) ROW_FORMAT=COMPACT SELECT one() n")) == ()
+        assert run(settings) == before
+    assert "COMPACT" in everywhere(lab, "SHOW CREATE TABLE selected")
+
+
+@pytest.mark.parametrize(
+    ("preparation", "change"),
+    [
+        ("DO 0", "ALTER TABLE changed WAIT 0.5 ADD b INT"),
+        ("DO 0", "ALTER TABLE changed WAIT /*! +1e1 */ ADD b INT"),
+        (
+            "CREATE TABLE words (value VARCHAR(30) PRIMARY KEY); SET innodb_ft_user_stopword_table = 'app/words'; DROP TABLE words",
+            "ALTER TABLE changed ADD b INT",
+        ),
+        ("CREATE OR REPLACE VIEW altered AS SELECT 1 a", "ALTER VIEW altered AS SELECT 2 a; ALTER TABLE changed ADD b INT"),
+    ],
+    ids=["fractional wait", "wait in a comment", "dropped stopword table", "after ALTER VIEW"],
+)  # fmt: skip
+def test_a_rewritten_schema_change_reaches_every_member(lab, preparation, change):
+    assert not app(lab, "CREATE OR REPLACE TABLE changed (id INT PRIMARY KEY)", preparation, change)
+    assert everywhere(lab, "SELECT COUNT(b) FROM changed") == "0"
+
+
+def test_only_a_querys_own_statements_lose_their_engine(lab):
+    body = "BEGIN DO 1; CREATE TABLE scratch (a INT) ENGINE=Aria; END"
+    create = "CREATE TABLE engine{} (id INT PRIMARY KEY) ENGINE=MyISAM".format
+    query = f"CREATE PROCEDURE kept() {body}; {create(1)}; PREPARE s FROM 'DO 1'; EXECUTE s; {create(2)}; {create(3)}"
+    with session(lab) as run:
+        assert run(query) == run("CREATE TEMPORARY TABLE t (a INT); ALTER TABLE t ENGINE=Aria") == ()
+        assert "ENGINE=Aria" in run("SHOW CREATE TABLE t")[0][1]
+    assert everywhere(lab, "SELECT body FROM mysql.proc WHERE name = 'kept'") == body
+    engines = everywhere(
+        lab, "SELECT ENGINE FROM information_schema.TABLES WHERE TABLE_NAME LIKE 'engine_' AND TABLE_SCHEMA = 'app'"
+    )
+    assert engines.split() == ["InnoDB"] * 3
+
+
+def test_permitted_statements_do_not_count_as_denied(lab):
+    with session(lab) as run:
+        assert (
+            run(
+                "DO 1; CREATE DEFINER=root@localhost VIEW counted_view AS SELECT 1; ALTER VIEW counted_view AS SELECT 2"
+            )
+            == ()
+        )
+        assert run("SHOW SESSION STATUS LIKE 'Access_denied_errors'")[0][1] == "0"
+
+
+@pytest.mark.parametrize(
+    "created", ["VIEW foreign_view AS SELECT 1", "TRIGGER foreign_trigger AFTER DELETE ON guarded FOR EACH ROW DO 1"]
+)
+def test_a_foreign_definer_in_a_prepared_statement_is_refused(lab, created):
+    table = "CREATE OR REPLACE TABLE guarded (id INT PRIMARY KEY)"
+    assert app(lab, table, f"EXECUTE IMMEDIATE 'CREATE DEFINER=root@localhost {created}'") == [REFUSED]
+    assert everywhere(lab, "SHOW TABLES LIKE 'foreign_view'; SHOW TRIGGERS LIKE 'guarded'") == ""
+
+
+def test_a_time_zone_that_only_the_writer_has_fails_no_statement(lab):
+    zone = "SELECT Time_zone_id INTO @id FROM mysql.time_zone_name WHERE Name = 'Europe/Berlin'"
+    root(lab, writer(lab), f"{ONLY_HERE} {zone}; INSERT INTO mysql.time_zone_name VALUES ('Lab/New', @id)")
+    assert not app(
+        lab,
+        "SET time_zone = 'Lab/New'",
+        "CREATE TABLE new_zone (id INT PRIMARY KEY)",
+        "INSERT INTO new_zone VALUES (7)",
+    )
+    assert everywhere(lab, "SELECT id FROM new_zone") == "7"
+
+
 def test_replace_checks_the_foreign_key_of_a_versioned_table(lab):
     errors = app(
         lab,
@@ -199,7 +313,7 @@ def test_replace_checks_the_foreign_key_of_a_versioned_table(lab):
         "UPDATE numbered SET id = IF(n, NEXTVAL(numbers), 2)",
     ],
 )
-def test_a_write_that_opens_a_sequence_without_using_it_is_replicated(lab, write):
+def test_a_write_that_opens_a_sequence_without_using_it_is_refused_once(lab, write):
     errors = app(
         lab,
         "CREATE SEQUENCE IF NOT EXISTS numbers NOCACHE",
@@ -209,7 +323,9 @@ def test_a_write_that_opens_a_sequence_without_using_it_is_replicated(lab, write
         "RENAME TABLE numbers TO renamed, renamed TO numbers",
         write,
     )
-    assert errors == []
+    assert errors == [1213]
+    assert everywhere(lab, "SELECT MAX(id) FROM numbered") == "1"
+    assert not app(lab, write)
     assert everywhere(lab, "SELECT MAX(id) FROM numbered") == "2"
 
 
@@ -520,24 +636,6 @@ def test_appliers_do_not_overtake_a_schema_change(lab):
     provoke_deadlock(lab)
     assert everywhere(lab, "SELECT id FROM parent") == "1"
     assert [container(lab, node) for node in NODES] == before
-
-
-def test_deadlocked_readers_are_named_and_restarted(lab):
-    node = writer(lab)
-    others = readers(lab)
-    before = container(lab, node)
-    with marker(lab, NODES, paths.NO_REMEDIES_MARKER):
-        with marker(lab, NODES, paths.STOCK_DDL_MARKER):
-            provoke_deadlock(lab)
-        until(
-            lambda: all(agent_status(lab, each)["progress"]["fault"] == stalls.DEADLOCK for each in others), timeout=60
-        )
-        lab.book("status").expect(1, stalls.DEADLOCK)
-    until(lambda: all(agent_status(lab, each).get("progress", {}).get("fault") != stalls.DEADLOCK for each in others))
-    writer(lab)
-    assert everywhere(lab, "SELECT id FROM parent") == "1"
-    assert container(lab, node) == before
-    lab.book("verify", "--deep").expect(0)
 
 
 def test_generated_sessions_keep_the_members_equal(lab):

@@ -51,7 +51,7 @@ RUN set -eu; \
     cp -rL /usr/share/zoneinfo zoneinfo; \
     rm -rf zoneinfo/right zoneinfo/posix; \
     usr/bin/mariadb-tzinfo-to-sql --skip-write-binlog zoneinfo > zones.sql; \
-    { echo 'USE mysql; SET SESSION enforce_storage_engine = NULL;'; cat zones.sql; \
+    { echo 'USE mysql;'; echo 'SET SESSION enforce_storage_engine = NULL;'; cat zones.sql; \
       echo "SET SESSION wsrep_on = OFF, sql_log_bin = OFF;"; \
       echo "ALTER TABLE time_zone COMMENT 'tzdata $(dpkg-query -W -f '${Version}' tzdata)';"; } > /usr/share/swarmbook/time_zones.sql; \
     dpkg-query -W -f '${Package}\n' | sort | comm -13 before - | xargs apt-get purge -q -y; \
