@@ -69,7 +69,7 @@ def test_server_settings_keep_the_members_equal(lab):
 @pytest.mark.long
 def test_the_drill_of_a_correction_is_refused(lab):
     before = container(lab, writer(lab))
-    lab.book("drill", "definer").expect(2, "mariadb_corrections")
+    lab.book("drill", "--fault", "definer").expect(2, "mariadb_corrections")
     assert container(lab, writer(lab)) == before
 
 
