@@ -18,7 +18,7 @@ from swarmbook.docker.images import build_image
 from swarmbook.images import Recipe, ensure_image
 from swarmbook.images.bases import find_base
 from swarmbook.images.labels import CONSUL_VERSION, PREFIX, RECIPE
-from swarmbook.images.releases import DEBIAN_VERSION
+from swarmbook.images.releases import DEBIAN_VERSION, STOCK_SERVER
 from swarmbook.params import Params
 
 pytestmark = pytest.mark.long
@@ -160,6 +160,28 @@ def test_the_mariadb_self_test_detects_a_damaged_image(docker_engine, damage, na
     *message, status = docker_engine.containers.run(tag, entrypoint=["bash", "-c", script], remove=True).splitlines()
     assert int(status) == bool(named), message
     assert named.encode() in b"".join(message)
+
+
+def test_the_stock_image_has_no_corrections_and_only_warns_about_a_missing_patch(docker_engine):
+    tag, _ = ensure_image(ensure_engine(), Recipe("galera", BASE, STOCK_SERVER))
+    script = """set -e
+        ls /usr/lib/galera /usr/lib/mysql/plugin | grep -E 'safe_|force_binlog|prefer_innodb'
+        ls /usr/share/doc/galera-4/copyright /usr/share/doc/mariadb-server*/copyright > /dev/null
+        sed -i /GALERA_STAY_S/d /usr/bin/wsrep_sst_mariabackup
+        bash /usr/share/swarmbook/self-test"""
+    library, warning = docker_engine.containers.run(tag, entrypoint=["bash", "-c", script], remove=True).splitlines()
+    assert library == b"safe_tls_shutdown.so"
+    assert warning.startswith(b"self-test warning:") and b"GALERA_STAY_S" in warning
+
+
+def test_a_failed_self_test_names_the_parameter_for_the_stock_server(docker_engine, monkeypatch):
+    intact, _ = ensure_image(ensure_engine(), Recipe("galera", BASE))
+    dockerfile = f"FROM {intact}\nRUN rm /usr/lib/galera/safe_ddl.so && bash /usr/share/swarmbook/self-test"
+    contexts = {"galera": {"Dockerfile": dockerfile.encode()}, "trust": images._context("trust")}
+    monkeypatch.setattr(images, "_context", contexts.get)
+    with pytest.raises(WorldError) as caught:
+        ensure_image(ensure_engine(), Recipe("galera", BASE))
+    assert caught.value.code.value == "build-failed" and "mariadb_corrections: false" in caught.value.next
 
 
 def test_a_missing_speed_patch_is_reported_after_a_successful_build(docker_engine, monkeypatch, capsys):

@@ -57,6 +57,8 @@ def test_the_shipped_parameter_files_use_the_production_profile(file: str) -> No
     ("changes", "names"),
     [
         ({"verified": False}, ["verification"]),
+        ({"mariadb_corrections": False}, ["corrections"]),
+        ({"mariadb_corrections": False, "servers": {"sw1": Server(True, 2048, 2048, has_corrections=False)}}, []),
         ({"galera_nodes": ["sw1", "sw2"], "swarm_managers": 1}, ["members", "managers"]),
         ({"firewall": "never"}, ["firewall"]),
         ({"engine_versions": {"sw1": "29.8.0", "sw2": "28.5.2", "sw3": "30.0.0"}}, []),

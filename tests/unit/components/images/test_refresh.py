@@ -134,7 +134,7 @@ def test_a_rebuild_pulls_the_base_once_and_uses_no_cache(monkeypatch: pytest.Mon
     arguments = {"BASE": "debian@sha256:" + "0" * 64}
     assert [build for build in builds if build[2]] and all(build[3] for build in builds if build[2])
     assert ("localhost:1/swarmbook/consul", "Dockerfile", {**arguments, "CONSUL_VERSION": "1.22.5"}, True) in builds
-    assert ("localhost:1/swarmbook/galera", "Dockerfile", arguments, True) in builds
+    assert ("localhost:1/swarmbook/galera", "Dockerfile", arguments | {"CORRECTIONS": "yes"}, True) in builds
 
 
 def test_the_images_command_lists_local_and_pinned_images(
