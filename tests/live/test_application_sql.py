@@ -192,6 +192,36 @@ def test_a_statement_that_fails_under_table_locks_leaves_no_rows_of_its_trigger(
     assert everywhere(lab, "SELECT * FROM fired, noted").split() == ["100", "100"]
 
 
+def test_a_statement_that_fails_before_its_first_row_keeps_the_transactions_earlier_rows(lab):
+    errors = app(
+        lab,
+        "CREATE TABLE groups_of_users (id INT PRIMARY KEY) SELECT 1 AS id",
+        "CREATE TABLE memberships (id INT REFERENCES groups_of_users (id), n INT, PRIMARY KEY (id, n))",
+        "BEGIN",
+        "INSERT INTO memberships VALUES (1, 1)",
+        "INSERT INTO memberships VALUES (1, 1)",
+        "INSERT INTO memberships VALUES (1, 2)",
+        "UPDATE memberships SET id = 9",
+        "COMMIT",
+    )
+    assert errors == [1062, 1452]
+    assert everywhere(lab, "SELECT n FROM memberships ORDER BY n").split() == ["1", "2"]
+
+
+def test_a_one_time_event_that_fails_evicts_no_member(lab):
+    before = [container(lab, node) for node in NODES]
+    assert not app(
+        lab,
+        "CREATE TABLE attempts (id INT PRIMARY KEY)",
+        "CREATE EVENT failing ON SCHEDULE AT NOW() + INTERVAL 1 SECOND DO BEGIN "
+        "INSERT INTO attempts VALUES (1); INSERT INTO attempts VALUES (1); END",
+    )
+    until(lambda: root(lab, writer(lab), "SELECT name FROM mysql.event WHERE name = 'failing'") == "")
+    assert not app(lab, "INSERT INTO attempts VALUES (2)")
+    assert everywhere(lab, "SELECT id FROM attempts ORDER BY id").split() == ["1", "2"]
+    assert [container(lab, node) for node in NODES] == before
+
+
 def test_an_explicit_streaming_transaction_commits(lab):
     assert not app(
         lab,
@@ -251,6 +281,8 @@ def test_only_a_querys_own_statements_lose_their_engine(lab):
     create = "CREATE TABLE engine{} (id INT PRIMARY KEY) ENGINE=MyISAM".format
     query = f"CREATE PROCEDURE kept() {body}; {create(1)}; PREPARE s FROM 'DO 1'; EXECUTE s; {create(2)}; {create(3)}"
     with session(lab) as run:
+        # With such a setting, the provider replaces the text of each CREATE TABLE.
+        run("SET innodb_strict_mode = OFF")
         assert run(query) == run("CREATE TEMPORARY TABLE t (a INT); ALTER TABLE t ENGINE=Aria") == ()
         assert "ENGINE=Aria" in run("SHOW CREATE TABLE t")[0][1]
     assert everywhere(lab, "SELECT body FROM mysql.proc WHERE name = 'kept'") == body
@@ -313,7 +345,7 @@ def test_replace_checks_the_foreign_key_of_a_versioned_table(lab):
         "UPDATE numbered SET id = IF(n, NEXTVAL(numbers), 2)",
     ],
 )
-def test_a_write_that_opens_a_sequence_without_using_it_is_refused_once(lab, write):
+def test_a_write_that_opens_a_sequence_without_using_it_is_replicated(lab, write):
     errors = app(
         lab,
         "CREATE SEQUENCE IF NOT EXISTS numbers NOCACHE",
@@ -323,9 +355,7 @@ def test_a_write_that_opens_a_sequence_without_using_it_is_refused_once(lab, wri
         "RENAME TABLE numbers TO renamed, renamed TO numbers",
         write,
     )
-    assert errors == [1213]
-    assert everywhere(lab, "SELECT MAX(id) FROM numbered") == "1"
-    assert not app(lab, write)
+    assert errors == []
     assert everywhere(lab, "SELECT MAX(id) FROM numbered") == "2"
 
 

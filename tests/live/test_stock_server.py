@@ -80,6 +80,7 @@ def test_alter_gives_every_member_the_same_rows(lab):
     lab.book("alter", "ALTER TABLE stamped ADD token UUID DEFAULT UUID()").expect(0)
     lab.book("alter", "CREATE INDEX made ON stamped (made)", "--max-pause", "0").expect(0)
     lab.book("alter", "CREATE TABLE legacy (id INT PRIMARY KEY) ENGINE=MyISAM; INSERT INTO legacy VALUES (1)").expect(0)
+    lab.book("alter", "CREATE VIEW IF NOT EXISTS stamps AS SELECT 1").expect(2, "mariadb_corrections")
     assert len(everywhere(lab, "SELECT * FROM stamped, legacy").splitlines()) == 3
 
 

@@ -22,6 +22,7 @@ from swarmbook.components.sql.server import Server, SqlFailed, redact_row_values
 from swarmbook.components.sql.skipped import TRANSACTION_CONTROL, Skipped
 from swarmbook.components.sql.splitting import UnclearScript, UnterminatedStatement, split
 from swarmbook.components.sql.statements import NAME, Statement, assignments, names_in, substitute
+from swarmbook.components.sql.stock_server import find_stock_problem
 from swarmbook.components.sql.table_change import TableChange, table_change
 from swarmbook.components.sql.target import Target
 from swarmbook.params import Params
@@ -204,7 +205,11 @@ def read_script(target: Target) -> tuple[list[ScriptStatement], Skipped]:
     released_digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
     preceding: dict[int, Statement] = {}
     items: list[ScriptStatement] = []
-    for number, statement in enumerate(_statements(target.book, skipped), 1):
+    statements = _statements(target.book, skipped)
+    if not target.agent.has_corrections and (problem := find_stock_problem(statements)):
+        index, reason = problem
+        raise refusal_error(f"statement {index + 1}", reason)
+    for number, statement in enumerate(statements, 1):
         # The code of an INSERT includes only its beginning.
         rest = statement.data[500:].strip() if statement.data.startswith(b"INSERT") else b""
         code = Statement.of(statement.code).data.decode(errors="replace")

@@ -14,6 +14,7 @@ from swarmbook.components.sql.schema import TABLE_KINDS, Definition, SchemaObjec
 from swarmbook.components.sql.scratch import Scratch, scratch_server
 from swarmbook.components.sql.server import SqlFailed
 from swarmbook.components.sql.statements import substitute
+from swarmbook.components.sql.stock_server import find_stock_problem
 from swarmbook.components.sql.table_change import (
     TableChange,
     added_columns,
@@ -126,6 +127,9 @@ def rehearse(
 ) -> Rehearsal:
     """Find out what a load does, or raise UsageError if it would fail. The cluster is only read."""
     statements = list(adapted(target, statements))
+    if not target.agent.has_corrections and (problem := find_stock_problem(entry.statement for entry in statements)):
+        index, reason = problem
+        raise _refusal_error(f"{statements[index].label}: {reason}")
     texts = [*(entry.statement.text for entry in statements), *(item.quoted for item in dropped)]
     existing = involved_definitions(target.server, texts)
     new_tables = sum(bool(entry.statement.match("CREATE")) for entry in statements)

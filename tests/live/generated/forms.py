@@ -205,6 +205,8 @@ _REPORTS = {
         ]] * 2,
         # A statement that fails inside a transaction, and a savepoint: MDEV-22021 and MDEV-31272.
         ["BEGIN", "<write>", "SAVEPOINT b", "INSERT INTO <t> (id) VALUES (90), (1), (90)", "<write>", "ROLLBACK TO b", "COMMIT"],
+        # A statement that fails after the check of a foreign key, and before it has written a row.
+        ["BEGIN", "<write>", "INSERT INTO t2 (id, ref) VALUES (1, 1)", "UPDATE t3 SET ref = 999 WHERE id = <i>", "<write>", "COMMIT"],
         # A statement that fails after more rows than one event of the binary log holds.
         ["BEGIN", "<write>", "<late_failure>", "<write>", "COMMIT"],
         ["SET autocommit = 0", "LOCK TABLES t7 WRITE, seq_1_to_2000 READ", "<locked_failure>", "COMMIT", "UNLOCK TABLES", "SET autocommit = 1"],

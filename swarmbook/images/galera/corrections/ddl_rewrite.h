@@ -3,6 +3,28 @@
 #include "definers.h"
 #include "row_settings.h"
 
+void wsrep_thd_LOCK(const MYSQL_THD thd), wsrep_thd_UNLOCK(const MYSQL_THD thd);
+
+/* The session's own text of the running statement, while the session has the corrected text instead. */
+static __thread MYSQL_LEX_STRING replaced_query;
+
+/* Returns 0 without memory. */
+static int replace_query(MYSQL_THD thd, token text)
+{
+  replaced_query = *thd_query_string(thd);
+  return !set_query(thd, text.start, length_of(text));
+}
+
+/* Must be called after the statement has been logged. query_plugin.c finds the query's next statement through the old text. */
+static void restore_query(MYSQL_THD thd)
+{
+  if (!replaced_query.str) return;
+  wsrep_thd_LOCK(thd);
+  *thd_query_string(thd) = replaced_query;
+  wsrep_thd_UNLOCK(thd);
+  replaced_query.str = NULL;
+}
+
 static void write_text(FILE *stream, const char *start, const char *end)
 {
   fwrite(start, 1, end - start, stream);
@@ -86,7 +108,7 @@ static token correct_events(const change *c)
     /* A time limit could expire on one member alone. The server ignores it on this member too. */
     erase_wait_clauses(&q, edits.text.start);
     /* This member's binary log gets the settings too, for standbys and restores. */
-    has_failed = settings && builds_table(&c->replicated) && set_query(c->thd, edits.text.start, length_of(edits.text));
+    has_failed = settings && builds_table(&c->replicated) && !replace_query(c->thd, edits.text);
   }
   if (!has_failed) events = rebuild(&c->event, &edits);
   free(edits.first_event.start);

@@ -3,8 +3,7 @@
   the client's session, so this file leaves only the error, in the server's format.
 */
 #pragma once
-#include "session.h"
-#include "wsrep_api.h"
+#include "ddl_change.h"
 
 static const wsrep_buffer *vote_of(const wsrep_buffer *conditions)
 {
@@ -17,4 +16,19 @@ static const wsrep_buffer *vote_of(const wsrep_buffer *conditions)
   if (!thd || !thd_get_error_number(thd)) return conditions;
   vote = (wsrep_buffer) {text, snprintf(text, sizeof text, format, thd_get_error_number(thd)) + 1};
   return &vote;
+}
+
+static __thread int had_earlier_error;
+
+/* The server drops a one-time event after it has run, and would vote with the error of the event's body. */
+static void note_earlier_error(const change *c)
+{
+  had_earlier_error = is_statement(&c->replicated, "DROP", "EVENT") && thd_get_error_number(c->thd);
+}
+
+/* Returns the vote of the member that received the statement. */
+static const wsrep_buffer *own_vote_of(const wsrep_buffer *conditions)
+{
+  static const wsrep_buffer success;
+  return had_earlier_error ? &success : vote_of(conditions);
 }

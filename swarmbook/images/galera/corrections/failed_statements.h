@@ -21,14 +21,19 @@ extern char binary_log[] __asm__("binlog_tp");
 #define JOIN_SYMBOL "_Z17trans_register_haP3THDbP23transaction_participanty"
 #endif
 void join_transaction(MYSQL_THD thd, bool is_whole_transaction, void *participant, unsigned long long id) __asm__(JOIN_SYMBOL);
+/* Notes the position to which a rollback of the statement truncates the write set, unless the statement has one already. */
+void mark_statement_start(MYSQL_THD thd) __asm__("_ZN3THD27binlog_start_trans_and_stmtEv");
 
 static __thread int has_streamed;
 
-/* Must be called for each row, before the server logs it. Only the first call of a statement has an effect. */
+/* Must be called for each row's key, which precedes the row's event. Only the first call of a statement has an effect. */
 static void allow_statement_rollback(void)
 {
   MYSQL_THD thd = wsrep_emulate_bin_log ? _current_thd() : NULL;
-  if (thd && wsrep_thd_is_local(thd) && thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN)) join_transaction(thd, false, binary_log, 0);
+  if (!thd || !wsrep_thd_is_local(thd) || !thd_test_options(thd, OPTION_NOT_AUTOCOMMIT | OPTION_BEGIN)) return;
+  /* A statement can fail before it logs a row, as after the check of a foreign key. */
+  mark_statement_start(thd);
+  join_transaction(thd, false, binary_log, 0);
 }
 
 /* Tells whether this thread has replicated a fragment of a streaming transaction since the last call. */

@@ -7,6 +7,7 @@
 #include "applier_invoker.h"
 #include "create_select.h"
 #include "logging_options.h"
+#include "lost_transaction.h"
 #include "savepoint_crash.h"
 #include "versioned_replace.h"
 
@@ -39,7 +40,11 @@ static void on_write_lock(MYSQL_THD thd, const struct mysql_event_table *event)
   /* The server turns logging off while it writes to Galera's own tables, as at the end of a streaming transaction. */
   if (is_system_table && !strncmp(event->table.str, "wsrep_", strlen("wsrep_"))) return;
   correct_logging_options(thd);
-  if (!is_system_table) forget_earlier_fragments();
+  if (!is_system_table)
+  {
+    restart_lost_transaction(thd, event->query_id);
+    forget_earlier_fragments();
+  }
   /* Every statement that needs its invoker writes to a system table before it is logged. */
   else if (opt_bin_log && wsrep_thd_is_toi(thd) && !wsrep_thd_is_local_toi(thd)) adopt_invoker(thd);
 }

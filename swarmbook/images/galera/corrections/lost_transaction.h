@@ -1,25 +1,41 @@
 /*
-  Refuses a row that a statement writes outside a Galera transaction, because it would be committed on one member only.
+  Makes Galera replicate a statement that is the first to open a sequence, as after a restart.
 
-  That happens if a statement is the first to open a sequence, as after a restart. The server reads the sequence in a transaction of
-  its own. With autocommit, that also ends the statement's Galera transaction, and only NEXTVAL would start another.
-  The sequence then stays open, so the statement succeeds when it is repeated.
+  The server reads the sequence in a transaction of its own. With autocommit, that also ends the statement's Galera transaction,
+  and only NEXTVAL would start another. A statement that names the sequence without using it, such as an INSERT that overrides a
+  default of NEXTVAL, would then commit on one member only.
 */
 #pragma once
-#include <mysqld_error.h>
 #include "session.h"
-#include "wsrep_api.h"
 
-static int is_outside_transaction(const wsrep_handle *handle, const wsrep_key *row)
+#define CF_CHANGES_DATA (1U << 0)
+#define CF_AUTO_COMMIT_TRANS (3U << 6)
+#define NO_TRANSACTION (~0ULL)
+/* An object points past the first two entries of its class's method table. */
+enum { FIRST_METHOD = 2 };
+/* The image's self-test fails unless the object is found. */
+#define MAX_SEARCHED_BYTES (1 << 16)
+
+extern unsigned int sql_command_flags[];
+extern void *client_state_methods[] __asm__("_ZTV18Wsrep_client_state");
+unsigned long long wsrep_thd_transaction_id(const MYSQL_THD thd);
+int start_galera_transaction(void *client_state, const unsigned long long *id)
+  __asm__("_ZN5wsrep12client_state17start_transactionERKNS_14transaction_idE");
+
+/* Every session contains this object at the same offset, but the server exports no function that returns it. NULL if it is not found. */
+static inline void *client_state_of(MYSQL_THD thd)
 {
-  token database = {row->parts[0].data, row->parts[0].data + row->parts[0].size};
-  /* The server writes some system tables on one member only. */
-  return handle->transaction == WSREP_NO_TRANSACTION && !is(database, "mysql");
+  static _Atomic size_t found;
+  void **members = (void **) thd;
+  for (size_t i = 1; !found && i < MAX_SEARCHED_BYTES / sizeof *members; i++)
+    if (members[i] == &client_state_methods[FIRST_METHOD]) found = i;
+  return found ? members + found : NULL;
 }
 
-/* An application already repeats a transaction after this error. */
-static int refuse_row(void)
+/* Must be called when a statement locks a table for writing. By then, it has opened all its tables. */
+static inline void restart_lost_transaction(MYSQL_THD thd, unsigned long long query_id)
 {
-  my_printf_error(ER_LOCK_DEADLOCK, REFUSAL "opening a sequence has ended this statement's transaction. Repeat the statement", 0);
-  return WSREP_TRX_FAIL;
+  int changes_rows = (sql_command_flags[thd_sql_command(thd)] & (CF_CHANGES_DATA | CF_AUTO_COMMIT_TRANS)) == CF_CHANGES_DATA;
+  int is_lost = changes_rows && wsrep_thd_is_local(thd) && wsrep_thd_transaction_id(thd) == NO_TRANSACTION;
+  if (is_lost && client_state_of(thd)) start_galera_transaction(client_state_of(thd), &query_id);
 }

@@ -16,7 +16,6 @@
 #include "error_votes.h"
 #include "failed_statements.h"
 #include "grant_refusals.h"
-#include "lost_transaction.h"
 #include "replica_settings.h"
 #include "reprepare.h"
 #include "routine_grants.h"
@@ -86,9 +85,11 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   }
   if (status != WSREP_OK)
   {
+    restore_query(c.thd);
     end_turn();
     return status;
   }
+  note_earlier_error(&c);
   suspend_table_cache();
   suspend_automatic_grants(&c.replicated);
   if (c.effect != SAME_ROWS) record_if_uncompared(&c, position->seqno);
@@ -104,7 +105,8 @@ static int end_schema_change(wsrep_provider *provider, uint64_t connection, cons
   finish_record(conditions && conditions->size);
   resume_automatic_grants();
   resume_table_cache();
-  status = galera.to_execute_end(provider, connection, vote_of(conditions));
+  restore_query(_current_thd());
+  status = galera.to_execute_end(provider, connection, own_vote_of(conditions));
   end_turn();
   return status;
 }
@@ -162,11 +164,7 @@ static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsr
 /* The server calls this function for each row that a statement changes, and for each table of a streaming transaction. */
 static int append_key(wsrep_provider *provider, wsrep_handle *handle, const wsrep_key *keys, size_t count, int type, bool copy)
 {
-  if (count && keys->count == ROW_KEY_PARTS)
-  {
-    if (is_outside_transaction(handle, keys)) return refuse_row();
-    allow_statement_rollback();
-  }
+  if (count && keys->count == ROW_KEY_PARTS) allow_statement_rollback();
   return galera.append_key(provider, handle, keys, count, type, copy);
 }
 

@@ -100,11 +100,14 @@ static void correct_next_statement(MYSQL_THD thd, const struct mysql_event_gener
 {
   char *start = (char *) event->general_query;
   char *end = start + event->general_query_length;
+  statement ended;
   query q;
   if (start < current_query.start || end >= current_query.end || *end != ';') return;
   q = statement_ending_at(thd, current_query.end);
+  ended = read_statement(&q, start);
   /* The server undoes SET STATEMENT only after this event. */
-  if (!is_empty(read_statement(&q, start).settings_end)) forget_sql_mode(&q);
+  for (token t = ended.first_setting; t.start < ended.settings_end.start; t = after(&q, t))
+    if (is(unquoted(t), "sql_mode")) forget_sql_mode(&q);
   correct_statement(thd, event, q, end + 1);
 }
 

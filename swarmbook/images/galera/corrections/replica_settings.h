@@ -49,8 +49,6 @@ static int apply_settings_in_replica(const change *c)
   question set = {""}, reset = {""};
   token end;
   if (is_empty(s->settings_end) || !builds_table(s) || !is_replication_thread(c->thd)) return 1;
-  /* The session already holds the new table's partitions, which another statement would discard. */
-  if (is_statement(s, "CREATE", "TABLE") && has_token(q, s->object, "PARTITION")) return 1;
   for (token name = s->first_setting; name.start < s->settings_end.start; name = after(q, end))
   {
     token last = name;

@@ -4,6 +4,8 @@ import pytest
 
 from swarmbook.components.galera.option_files import temporary_server_script
 from swarmbook.components.galera.settings import settings_of
+from swarmbook.components.sql.statements import Statement
+from swarmbook.components.sql.stock_server import find_stock_problem
 from swarmbook.images.pins import recipe_of
 from swarmbook.images.releases import dockerfile_and_arguments
 from swarmbook.model.corrections import describe_modes, mode_checks, recorded_modes
@@ -75,3 +77,24 @@ def test_members_in_different_modes_fail_and_the_record_keeps_each_mode(modes, i
 
 def test_a_record_without_the_check_names_no_mode():
     assert describe_modes(recorded_modes([])) == ""
+
+
+@pytest.mark.parametrize(
+    ("script", "refused"),
+    [
+        (b"DO 1; CREATE DEFINER=app VIEW IF NOT EXISTS v AS SELECT 1", 1),
+        (b"ALTER SQL SECURITY INVOKER VIEW v AS SELECT 1", 0),
+        (b"CREATE OR REPLACE VIEW v AS SELECT 'IF NOT EXISTS'; CREATE PROCEDURE IF NOT EXISTS p() DO 1", None),
+        (b"SET NAMES latin1; CREATE PROCEDURE p() COMMENT 'caf\xe9' DO 1", 1),
+        (b"SET NAMES latin1; CREATE PROCEDURE p() DO 'caf\xe9'; CREATE PROCEDURE q() COMMENT 'caf\xc3\xa9' DO 1", None),
+        (b"ALTER TABLE t WAIT 0.5 FORCE", 0),
+        (b"CREATE UNIQUE INDEX i ON t (a) NOWAIT", 0),
+        (b"ALTER TABLE t ADD wait INT COMMENT 'NOWAIT'; SELECT 1 FROM t FOR UPDATE NOWAIT", None),
+        (b"SET time_zone = '+05:00'; ALTER TABLE t FORCE; UPDATE t SET a = 1", 2),
+        (b"/*!40103 SET TIME_ZONE='+00:00' */; INSERT INTO t VALUES (1)", None),
+        (b"SET time_zone = 'Asia/Tokyo'; SET time_zone = @saved; INSERT INTO t VALUES (1)", None),
+    ],
+)  # fmt: skip
+def test_alter_and_imports_refuse_what_the_stock_server_replicates_wrongly(script, refused):
+    problem = find_stock_problem(Statement(text) for text in script.split(b"; "))
+    assert (problem and problem[0]) == refused
