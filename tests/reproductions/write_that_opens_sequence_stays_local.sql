@@ -1,0 +1,25 @@
+-- Galera: a write that is the first to open a sequence, and does not use it, commits on one node only
+--
+-- The server reads the sequence in a transaction of its own, which also ends the statement's Galera transaction.
+--
+-- Affects: MariaDB 10.11 and 11.8
+-- Nodes: 2
+-- Options: wsrep_sync_wait=15
+
+-- On node 1:
+CREATE SEQUENCE numbers NOCACHE;
+CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(numbers));
+-- This closes the sequence, as a restart does.
+FLUSH LOCAL TABLES;
+INSERT INTO t VALUES (7);
+-- Expected: success or error 1213
+-- Actual: success
+-- A client repeats the write after error 1213.
+INSERT IGNORE INTO t VALUES (7);
+SELECT id FROM t;
+-- Result: 7
+
+-- On node 2:
+SELECT id FROM t;
+-- Expected: 7
+-- Actual: no rows
