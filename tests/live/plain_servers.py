@@ -180,9 +180,12 @@ class Servers:
 
     def _is_ready(self, number: int) -> bool:
         assert self.exit_status(number) is None, self.logs()
-        if not self.accepts_connections(number):
+        try:
+            wsrep_ready = self.status(number, "wsrep_ready")
+        except pymysql.OperationalError:
+            # A starting node refuses connections at first, and can also close them.
             return False
-        return number == STANDALONE or self.status(number, "wsrep_ready") == "ON"
+        return number == STANDALONE or wsrep_ready == "ON"
 
     def _stop(self, number: int) -> None:
         self._sh(f"kill $(cat {_SHARED}/{number}.pid)")
