@@ -12,10 +12,6 @@ CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(numbers));
 -- This closes the sequence, as a restart does.
 FLUSH LOCAL TABLES;
 INSERT INTO t VALUES (7);
--- Expected: success or error 1213
--- Actual: success
--- A client repeats the write after error 1213.
-INSERT IGNORE INTO t VALUES (7);
 SELECT id FROM t;
 -- Result: 7
 
