@@ -111,8 +111,14 @@ test-user: $(DEV) ## test an ordinary user's setup: a proxy, the containerd imag
 	@update-binfmts --enable qemu-aarch64
 	@$(PYTEST) tests/live/test_ordinary_user.py --durations=0
 
+.PHONY: test-upstream
+test-upstream: $(DEV) ## run MariaDB's own Galera tests on our image, and compare with the stock server (SERIES=10.11 BINLOG=1 SUBSET=1 FRESH=1 ONLY=galera.MW-402)
+	@tools/needs.sh docker
+	@$(BIN)/python -m tools.upstream $(if $(SERIES),--series $(SERIES)) $(if $(filter 1,$(BINLOG)),--binlog) \
+		$(if $(filter 1,$(SUBSET)),--subset) $(if $(filter 1,$(FRESH)),--fresh) $(ONLY)
+
 .PHONY: test-all
-test-all: test-programs test test-slow test-macos test-live test-long test-systems test-vm test-user ## run all tests
+test-all: test-programs test test-slow test-macos test-live test-long test-systems test-vm test-user test-upstream ## run all tests
 
 TESTS := -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests
 

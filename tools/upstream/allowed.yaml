@@ -1,0 +1,40 @@
+# The tests of MariaDB's suite that may fail with our code, although they pass on the stock server.
+#
+#   page, quote          The line of the manual that explains the difference. A unit test checks that it exists.
+#   only_prefer_innodb   The tests must pass with prefer_innodb OFF.
+#   tests                SUITE.TEST, or SUITE.TEST,COMBINATION for one combination of a test.
+
+- page: docs/schema.md
+  quote: "`CREATE TABLE` uses InnoDB even if you specify MyISAM or Aria."
+  only_prefer_innodb: true
+  tests:
+    - galera.MDEV-22227
+    - galera.MDEV-30804
+    - galera.MDEV-32549
+    - galera.MDEV-34647
+    - galera.MDEV-36909
+    - galera.MDEV-40727
+    - galera.enforce_storage_engine
+    - galera.enforce_storage_engine2
+    - galera.galera_aria
+    - galera.galera_cache_index
+    - galera.galera_can_run_toi
+    - galera.galera_create_table_as_select
+    - galera.galera_ctas
+    - galera.galera_disallow_local_gtid
+    - galera.galera_max_ws_rows
+    - galera.galera_myisam_autocommit
+    - galera.galera_myisam_transactions
+    - galera.galera_partitioned_tables
+    - galera.galera_sequences
+    - galera.galera_strict_require_innodb
+    - galera.galera_strict_require_primary_key
+    - galera.galera_var_replicate_aria_off
+    - galera.galera_var_replicate_aria_on
+    - galera.galera_var_replicate_myisam_off
+    - galera.galera_var_replicate_myisam_on
+    - galera.mariadb_tzinfo_to_sql
+    - galera.mdev-22063
+    - galera.mdev-30653
+    - galera.tmp_space_usage
+    - galera.wsrep_mode_strict_replication

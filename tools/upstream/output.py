@@ -1,0 +1,62 @@
+"""Parse MTR's output.
+
+A case is a test with one of its combinations of server options, such as ``galera.MW-402,binlogon``.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+
+_TEST = r"(?:galera|galera_sr|wsrep)\.[\w#-]+"
+_LISTED_CASE = re.compile(rf"^({_TEST})(?: '(\S+)')?$", re.MULTILINE)
+_RESULT = re.compile(rf"^({_TEST})(?: '(\S+)')? +(?:w\d+ +)?\[ (pass|fail|skipped|disabled) \]", re.MULTILINE)
+_SHUTDOWN_WARNING = re.compile(r"^\*\*\*Warnings generated in error logs during shutdown .*tests: (.*)$", re.MULTILINE)
+_CRASH_OR_TIMEOUT = re.compile(r"\[ERROR\] \S+ got signal \d+|\[ fail \] +timeout after")
+
+
+class Result(Enum):
+    PASSED = "passed"
+    SKIPPED = "skipped"
+    FAILED = "failed"
+    CRASHED_OR_HUNG = "crashed or hung"
+    #: MTR ended before it reported the case.
+    MISSING = "missing"
+
+
+_RESULT_BY_WORD = {"pass": Result.PASSED, "fail": Result.FAILED, "skipped": Result.SKIPPED, "disabled": Result.SKIPPED}
+
+
+def name_of(case: str) -> str:
+    """Return the test's name without the combination."""
+    return case.partition(",")[0]
+
+
+def parse_cases(output: str) -> list[str]:
+    """Return the cases that ``--dry-run`` printed."""
+    return sorted({_case(match) for match in _LISTED_CASE.finditer(output)})
+
+
+def parse_results(output: str, cases: list[str]) -> dict[str, Result]:
+    """Return the result of each of the cases that MTR was asked to run."""
+    matches = list(_RESULT.finditer(output))
+    ends = [match.start() for match in matches[1:]] + [len(output)]
+    reported = {}
+    for match, end in zip(matches, ends):
+        result = _RESULT_BY_WORD[match[3]]
+        if result is Result.FAILED and _CRASH_OR_TIMEOUT.search(output, match.start(), end):
+            result = Result.CRASHED_OR_HUNG
+        reported[_case(match)] = result
+    results = {case: reported.get(case, Result.MISSING) for case in cases}
+
+    # A server runs several tests, and MTR cannot tell which of them caused a warning at its shutdown.
+    warned = {name for names in _SHUTDOWN_WARNING.findall(output) for name in names.split()}
+    for case in cases:
+        if name_of(case) in warned and results[case] in (Result.PASSED, Result.SKIPPED):
+            results[case] = Result.FAILED
+    return results
+
+
+def _case(match: re.Match[str]) -> str:
+    name, combination = match.group(1, 2)
+    return f"{name},{combination}" if combination else name
