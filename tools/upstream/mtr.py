@@ -111,8 +111,10 @@ class Mtr:
 
     def list_cases(self, tests: Sequence[str]) -> list[str]:
         """Return the cases of these tests, or of all suites if no test is given."""
-        log = self._logs / "cases.log"
-        output = self._execute(["--dry-run", f"--suite={','.join(SUITES)}", *tests], _ENVIRONMENT[Mode.STOCK], log)
+        # With binary logs, MTR drops the combinations that lack them.
+        options = server_options(Mode.STOCK, binlog=self._binlog)
+        arguments = ["--dry-run", f"--suite={','.join(SUITES)}", *options, *tests]
+        output = self._execute(arguments, _ENVIRONMENT[Mode.STOCK], self._logs / "cases.log")
         cases = parse_cases(output)
         if not cases:
             last_line = output.strip().rpartition("\n")[2]
