@@ -49,11 +49,13 @@ def parse_results(output: str, cases: list[str]) -> dict[str, Result]:
         reported[_case(match)] = result
     results = {case: reported.get(case, Result.MISSING) for case in cases}
 
-    # A server runs several tests, and MTR cannot tell which of them caused a warning at its shutdown.
-    warned = {name for names in _SHUTDOWN_WARNING.findall(output) for name in names.split()}
-    for case in cases:
-        if name_of(case) in warned and results[case] in (Result.PASSED, Result.SKIPPED):
-            results[case] = Result.FAILED
+    # A server runs several tests, and MTR cannot tell which of them caused a warning at its shutdown. A test that
+    # failed explains the warning, because it did not reach the end, where tests suppress the warnings they expect.
+    failed = {name_of(case) for case, result in reported.items() if result not in (Result.PASSED, Result.SKIPPED)}
+    for warning in _SHUTDOWN_WARNING.finditer(output):
+        names = warning[1].split()
+        if failed.isdisjoint(names):
+            results |= {case: Result.FAILED for case in cases if case in reported and name_of(case) in names}
     return results
 
 

@@ -77,6 +77,11 @@ def test_a_warning_at_shutdown_fails_every_test_that_the_server_ran() -> None:
     assert set(parse_results(OUTPUT, ["wsrep.first", "wsrep.second"]).values()) == {FAILED}
 
 
+def test_a_failed_test_explains_a_warning_at_shutdown() -> None:
+    output = OUTPUT.replace("wsrep.first wsrep.second", "wsrep.first galera.crash")
+    assert parse_results(output, ["wsrep.first"]) == {"wsrep.first": PASSED}
+
+
 def test_a_dry_run_lists_the_cases() -> None:
     output = "Collecting tests...\nwsrep.b\ngalera.a 'binlogon'\ngalera_sr.features#136\n"
     assert parse_cases(output) == ["galera.a,binlogon", "galera_sr.features#136", "wsrep.b"]
