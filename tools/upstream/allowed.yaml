@@ -38,3 +38,27 @@
     - galera.mdev-30653
     - galera.tmp_space_usage
     - galera.wsrep_mode_strict_replication
+
+- page: docs/mariadb.md
+  quote: "It also keeps a session's `default_storage_engine` at InnoDB"
+  only_prefer_innodb: true
+  tests:
+    - galera.MDEV-29142
+    - galera.MDEV-30764
+
+- page: docs/mariadb.md
+  quote: "With binary logs, replicated changes are logged even with `sql_log_bin = 0`."
+  tests:
+    - galera.galera_as_master
+
+- page: docs/schema.md
+  quote: "`time_zone`, and the time in microseconds"
+  tests:
+    - galera.galera_gra_log
+    # The test prints an offset in the binary log, which the session's settings have moved.
+    - galera_sr.MDEV-18585
+
+- page: docs/schema.md
+  quote: "| `ALTER PROCEDURE` and `ALTER FUNCTION` | `CREATE OR REPLACE` |"
+  tests:
+    - galera.MW-416
