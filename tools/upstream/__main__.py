@@ -15,7 +15,7 @@ import signal
 import sys
 import time
 from collections.abc import Mapping, Sequence
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import get_args
 
 from swarmbook.base.errors import WorldError
@@ -27,12 +27,11 @@ from swarmbook.params.kinds import MariadbSeries
 from tools.upstream.allowed import ALLOWED_FILE, Reason, parse_allowed, reason_for
 from tools.upstream.compare import PROOF, ComparisonError, Verdict, compare
 from tools.upstream.mtr import SUITES, Mtr, image_with_mtr
-from tools.upstream.output import name_of
 
 _RESULTS = Path(__file__).resolve().parents[2] / "test-results" / "upstream"
 _SUBSET_FILE = Path(__file__).with_name("subset.txt")
 #: Tests of state transfers, TLS, the arbitrator and group communication, which are slow and send little SQL.
-#: MTR itself skips the big tests, and those that need a debug build.
+#: MTR itself skips the tests that need a debug build.
 _EXCLUDED = re.compile("sst|_ist|ist_|mariabackup|rsync|garbd|ssl|encrypt|ipv6|gcache|_dump|pc_|evs_|notify", re.I)
 _TEST_NAME = re.compile(rf"({'|'.join(SUITES)})\.[\w#-]+")
 _MAX_DEFAULT_WORKERS = 8
@@ -79,20 +78,17 @@ def parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
     for test in options.tests:
         if not _TEST_NAME.fullmatch(test):
             parser.error(f"{test!r} is not of the form SUITE.TEST, with one of the suites {', '.join(SUITES)}")
+        if test == PROOF:
+            parser.error(f"{PROOF} is part of every run; name one of MariaDB's tests")
     return options
 
 
-def select_cases(available: Sequence[str], tests: Sequence[str]) -> list[str]:
-    """Return the cases to run, of those that MTR found for ``tests``. A test that is named is never excluded."""
-    cases = [case for case in available if case != PROOF]
-    names = {name_of(case) for case in cases}
-    if tests:
-        if unknown := [test for test in tests if test not in names]:
-            raise ComparisonError(f"MariaDB's suite has no test {' '.join(unknown)}")
-        return cases
-    if empty := set(SUITES) - {name.partition(".")[0] for name in names}:
-        raise ComparisonError(f"MTR found no tests in the suites {', '.join(sorted(empty))}")
-    return [case for case in cases if not _EXCLUDED.search(name_of(case))]
+def select_tests(files: Sequence[str]) -> list[str]:
+    """Return the tests of a full run, given paths such as ``suite/galera/t/MW-402.test``."""
+    tests = [f"{path.parts[1]}.{path.stem}" for path in map(PurePosixPath, files)]
+    if empty := set(SUITES) - {test.partition(".")[0] for test in tests}:
+        raise ComparisonError(f"there are no tests in the suites {', '.join(sorted(empty))}")
+    return [test for test in tests if test != PROOF and not _EXCLUDED.search(test)]
 
 
 def format_report(verdicts: Mapping[str, Verdict], allowed: Mapping[str, Reason]) -> str:
@@ -123,8 +119,8 @@ def _run(options: argparse.Namespace, allowed: Mapping[str, Reason], logs: Path)
     print(f"installing MariaDB's tests beside {base}", flush=True)
     with image_with_mtr(engine, base) as image:
         mtr = Mtr(image, logs, binlog=options.binlog, workers=options.workers)
-        cases = select_cases(mtr.list_cases(options.tests), options.tests)
-        return compare(mtr.run, cases, allowed)
+        tests = options.tests or select_tests(mtr.list_test_files())
+        return compare(mtr.run, mtr.list_cases(tests), allowed)
 
 
 if __name__ == "__main__":

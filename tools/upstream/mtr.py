@@ -109,11 +109,18 @@ class Mtr:
         self._workers = workers
         self._run_count = 0
 
+    def list_test_files(self) -> list[str]:
+        """Return the paths of all tests except the big ones, which MTR would run because they are named."""
+        folders = [f"suite/{suite}/t" for suite in SUITES]
+        search = ["--recursive", "--files-without-match", "--include=*.test", "big_test.inc", *folders]
+        command = ["docker", "run", *_CONTAINER_OPTIONS, "--entrypoint=grep", self._image, *search]
+        return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout.splitlines()
+
     def list_cases(self, tests: Sequence[str]) -> list[str]:
-        """Return the cases of these tests, or of all suites if no test is given."""
+        """Return the cases of these tests. MTR refuses an unknown test."""
         # With binary logs, MTR drops the combinations that lack them.
         options = server_options(Mode.STOCK, binlog=self._binlog)
-        arguments = ["--dry-run", f"--suite={','.join(SUITES)}", *options, *tests]
+        arguments = ["--dry-run", *options, *tests]
         output = self._execute(arguments, _ENVIRONMENT[Mode.STOCK], self._logs / "cases.log")
         cases = parse_cases(output)
         if not cases:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.upstream.__main__ import format_report, parse_options, select_cases
+from tools.upstream.__main__ import format_report, parse_options, select_tests
 from tools.upstream.allowed import ALLOWED_FILE, Reason, parse_allowed, reason_for
 from tools.upstream.compare import PROOF, ComparisonError, Mode, Verdict, compare
 from tools.upstream.mtr import server_options
@@ -152,19 +152,13 @@ def test_a_run_that_compared_nothing_is_an_error(result: Result) -> None:
 
 
 def test_a_full_run_leaves_out_state_transfers_and_the_proof() -> None:
-    available = ["galera.a", "galera.galera_sst_rsync", PROOF, "galera_sr.b", "wsrep.c"]
-    assert select_cases(available, []) == ["galera.a", "galera_sr.b", "wsrep.c"]
+    names = ["galera/t/a", "galera/t/galera_sst_rsync", "galera/t/swarmbook_loaded", "galera_sr/t/b#1", "wsrep/t/c"]
+    assert select_tests([f"suite/{name}.test" for name in names]) == ["galera.a", "galera_sr.b#1", "wsrep.c"]
 
 
-def test_a_named_test_is_never_left_out() -> None:
-    assert select_cases(["galera.galera_sst_rsync,debug"], ["galera.galera_sst_rsync"])
-
-
-def test_a_missing_suite_or_test_is_an_error() -> None:
+def test_a_missing_suite_is_an_error() -> None:
     with pytest.raises(ComparisonError, match="no tests in the suites galera_sr"):
-        select_cases(["galera.a", "wsrep.c"], [])
-    with pytest.raises(ComparisonError, match=r"no test galera\.b"):
-        select_cases(["galera.a"], ["galera.a", "galera.b"])
+        select_tests(["suite/galera/t/a.test", "suite/wsrep/t/c.test"])
 
 
 def test_the_stock_server_gets_the_same_options_without_our_code() -> None:
@@ -181,6 +175,7 @@ def test_the_stock_server_gets_the_same_options_without_our_code() -> None:
         (["--workers", "0"], "at least 1"),
         (["--subset", "galera.a"], "either --subset or"),
         (["main.select"], "SUITE.TEST"),
+        ([PROOF], "part of every run"),
     ],
 )
 def test_bad_arguments_are_refused(arguments: list[str], message: str, capsys: pytest.CaptureFixture[str]) -> None:
