@@ -13,7 +13,6 @@
     - galera.MDEV-32549
     - galera.MDEV-34647
     - galera.MDEV-36909
-    - galera.MDEV-40727
     - galera.enforce_storage_engine
     - galera.enforce_storage_engine2
     - galera.galera_aria
