@@ -21,7 +21,6 @@
     - galera.galera_create_table_as_select
     - galera.galera_ctas
     - galera.galera_disallow_local_gtid
-    - galera.galera_max_ws_rows
     - galera.galera_myisam_autocommit
     - galera.galera_myisam_transactions
     - galera.galera_partitioned_tables
@@ -40,10 +39,11 @@
 
 - page: docs/mariadb.md
   quote: "It also keeps a session's `default_storage_engine` at InnoDB"
-  only_prefer_innodb: true
+  # These tests also fail with prefer_innodb OFF, because CREATE TABLE is then refused in such a session.
   tests:
     - galera.MDEV-29142
     - galera.MDEV-30764
+    - galera.galera_max_ws_rows
 
 - page: docs/mariadb.md
   quote: "With binary logs, replicated changes are logged even with `sql_log_bin = 0`."
