@@ -11,6 +11,8 @@ from enum import Enum
 _TEST = r"(?:galera|galera_sr|wsrep)\.[\w#-]+"
 _LISTED_CASE = re.compile(rf"^({_TEST})(?: '(\S+)')?$", re.MULTILINE)
 _RESULT = re.compile(rf"^({_TEST})(?: '(\S+)')? +(?:w\d+ +)?\[ (pass|fail|skipped|disabled) \]", re.MULTILINE)
+#: A worker can print its message in the middle of a result line.
+_WORKER_MESSAGE = re.compile(r"worker\[\d+\] .*\n")
 _SHUTDOWN_WARNING = re.compile(r"^\*\*\*Warnings generated in error logs during shutdown .*tests: (.*)$", re.MULTILINE)
 _CRASH_OR_TIMEOUT = re.compile(r"\[ERROR\] \S+ got signal \d+|\[ fail \] +timeout after")
 
@@ -39,6 +41,7 @@ def parse_cases(output: str) -> list[str]:
 
 def parse_results(output: str, cases: list[str]) -> dict[str, Result]:
     """Return the result of each of the cases that MTR was asked to run."""
+    output = _WORKER_MESSAGE.sub("", output)
     matches = list(_RESULT.finditer(output))
     ends = [match.start() for match in matches[1:]] + [len(output)]
     reported = {}

@@ -32,6 +32,8 @@ CURRENT_TEST: galera.a
 Result length mismatch
 galera.a 'binlogoff'                     w2 [ pass ]     16
 galera_sr.features#136 'one,two'         [ pass ]     16
+galera.split                             worker[01] mysql-test-run: WARNING: Test reserved for w5 picked up by w1
+w1 [ pass ]    357
 galera.debug                             w1 [ skipped ]  debug_sync is not available
 galera.crash                             w1 [ fail ]
 270104 18:25:07 [ERROR] /usr/sbin/mariadbd got signal 11 ;
@@ -62,6 +64,7 @@ class ScriptedMtr:
         ("galera.a,binlogon", FAILED),
         ("galera.a,binlogoff", PASSED),
         ("galera_sr.features#136,one,two", PASSED),
+        ("galera.split", PASSED),
         ("galera.disabled", Result.SKIPPED),
         ("galera.debug", Result.SKIPPED),
         ("galera.crash", CRASHED),
