@@ -30,7 +30,7 @@ package() {
         npm) echo npm ;;                         # installs a third-party client, and the terminal player of the site
         php) echo php-cli php-mysql php-gd php-intl php-mbstring php-xml ;;  # runs WordPress and MediaWiki
         javac) echo default-jdk-headless ;;      # runs a JDBC client
-        mariadbd) echo mariadb-server-core ;;
+        mariadbd | mariadb-install-db) echo mariadb-server-core ;;
         mariadb-backup) echo mariadb-backup ;;
         mariadb | my_print_defaults) echo mariadb-client-core ;;
         ansible-inventory) echo ansible-core ;;  # Ansible's own parser of inventories
