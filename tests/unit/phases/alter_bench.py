@@ -73,7 +73,7 @@ def bench(servers, tmp_path, monkeypatch):
     @contextlib.contextmanager
     def open_target(book):
         with connect() as server:
-            yield Target(book, "sw1", {"sw1": SimpleNamespace(follows="", term=1)}, server)
+            yield Target(book, "sw1", {"sw1": SimpleNamespace(follows="", term=1, has_corrections=True)}, server)
 
     @contextlib.contextmanager
     def scratch_server(target, definitions):
