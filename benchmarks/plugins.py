@@ -25,9 +25,12 @@ from tools.lab import columns
 _STOCK = ("--wsrep-provider=/usr/lib/galera/libgalera_smm.so",)
 _CORRECTED = ("--wsrep-provider=/usr/lib/galera/safe_ddl.so", "--plugin-load-add=prefer_innodb;force_binlog")
 _FOREIGN_KEYS = 1000
-_SCHEMA = "CREATE TABLE t (id INT PRIMARY KEY) SELECT 1 id, 2 v; CREATE TABLE parent (id INT PRIMARY KEY);" + "".join(
-    f"CREATE TABLE child{n} (id INT PRIMARY KEY, p INT REFERENCES parent (id));" for n in range(_FOREIGN_KEYS)
+_SCHEMA = "CREATE TABLE t (id INT PRIMARY KEY) SELECT 1 id, 2 v; CREATE TABLE parent (id INT PRIMARY KEY);"
+_CHILDREN = "".join(
+    f"CREATE TABLE IF NOT EXISTS child{n} (id INT PRIMARY KEY, p INT REFERENCES parent (id));"
+    for n in range(_FOREIGN_KEYS)
 )
+_SMALL_DDL = "CREATE TABLE s (id INT PRIMARY KEY); ALTER TABLE s ADD a INT; CREATE INDEX a ON s (a); DROP TABLE s;"
 #: The second server begins with a copy of the first, so its state transfer passes on only the position.
 _START_SCRIPT = r"""cd /data
 common="--no-defaults --user=root --binlog-format=ROW --skip-networking --innodb-log-file-size=16M --innodb-use-native-aio=0"
@@ -70,23 +73,27 @@ class _Work:
     sql: str
     count: int
     is_elapsed: bool = False
+    setup: str = ""
 
 
 _WORK = (
     _Work("lookup by primary key, CPU", "SELECT v FROM t WHERE id = 1;", 30_000),
     _Work("one-row UPDATE, CPU", "UPDATE t SET v = v + 1 WHERE id = 1;", 8_000),
     _Work("BEGIN, one-row UPDATE and COMMIT, CPU", "BEGIN; UPDATE t SET v = v + 1 WHERE id = 1; COMMIT;", 6_000),
+    _Work("CREATE, ALTER, CREATE INDEX and DROP of a small table, elapsed", _SMALL_DDL, 100, is_elapsed=True),
     _Work(
-        "CREATE, ALTER, CREATE INDEX and DROP of a small table, elapsed",
-        "CREATE TABLE s (id INT PRIMARY KEY); ALTER TABLE s ADD a INT; CREATE INDEX a ON s (a); DROP TABLE s;",
+        f"the same beside {_FOREIGN_KEYS:,} foreign keys, elapsed",
+        _SMALL_DDL,
         100,
         is_elapsed=True,
+        setup=_CHILDREN,
     ),
     _Work(
         f"ALTER of the parent of {_FOREIGN_KEYS:,} foreign keys, elapsed",
         "ALTER TABLE parent COMMENT 'a';",
         30,
         is_elapsed=True,
+        setup=_CHILDREN,
     ),
 )
 
@@ -112,6 +119,8 @@ def _compare(work: _Work, containers: list[str], rounds: int) -> list[str]:
         cpu, elapsed = _run(container, _MEASURE_SCRIPT, sql=f"{work.sql}\n" * work.count).split()
         return int(elapsed if work.is_elapsed else cpu) / work.count / 1000
 
+    for container in containers:
+        _run(container, _MEASURE_SCRIPT, sql=work.setup)
     stock, corrected = alternate(containers, rounds, measure_microseconds)
     medians = [f"{statistics.median(values):,.1f}" for values in (stock, corrected)]
     return [work.title, *medians, str(ratio_of(corrected, stock))]
