@@ -132,6 +132,13 @@ class Servers:
             cursor.execute(f"SHOW STATUS LIKE '{name}'")
             return cursor.fetchone()[1].decode()
 
+    def last_gtid_number(self, number: int) -> int:
+        """Return the sequence number of the node's last GTID, once it has applied all changes."""
+        with self.connect(number) as connection, connection.cursor() as cursor:
+            cursor.execute("SET wsrep_sync_wait = 15")
+            cursor.execute("SELECT CAST(WSREP_LAST_SEEN_GTID() AS CHAR) FROM mysql.global_priv LIMIT 1")
+            return int(cursor.fetchone()[0].split(b"-")[-1])
+
     def exit_status(self, number: int) -> int | None:
         """Return the server's exit status, or None while it runs."""
         path = self._shared / f"{number}.status"

@@ -271,3 +271,4 @@ def assert_is_correct(servers: Servers, reproduction: Reproduction) -> None:
             assert servers.status(node, "wsrep_local_state_comment") == "Synced"
             assert servers.status(node, "wsrep_cluster_size") == str(reproduction.nodes)
             assert dump == dumps[0], f"nodes 1 and {node} differ in {set(dump) ^ set(dumps[0])}"
+            assert servers.last_gtid_number(node) == servers.last_gtid_number(1)

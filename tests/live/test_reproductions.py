@@ -84,13 +84,7 @@ def test_a_schema_change_with_session_settings_takes_one_gtid_on_every_member(se
     corrected = servers(series, corrections=True)
 
     def last_numbers():
-        numbers = []
-        for node in (1, 2):
-            with corrected.connect(node) as connection, connection.cursor() as cursor:
-                cursor.execute("SET wsrep_sync_wait = 15")
-                cursor.execute("SELECT CAST(WSREP_LAST_SEEN_GTID() AS CHAR) FROM mysql.global_priv LIMIT 1")
-                numbers.append(int(cursor.fetchone()[0].split(b"-")[-1]))
-        return numbers
+        return [corrected.last_gtid_number(node) for node in (1, 2)]
 
     with corrected.running(2, options), corrected.connect(1) as session:
         session.query("CREATE TABLE test.t (id INT PRIMARY KEY)")
