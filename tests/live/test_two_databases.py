@@ -105,6 +105,16 @@ def test_rolling_the_engines_waits_for_the_members_of_both_databases(lab: Lab) -
     lab.book("run", "--from", "07", **SHOP).expect(0)
 
 
+def test_the_shared_cas_are_not_rotated(lab: Lab) -> None:
+    ensure_both(lab)
+    bundles = {file: file.read_bytes() for file in (lab.folder / "pki").glob("*/ca.pem")}
+    assert bundles
+    for name in ("replication", "database", "all"):
+        lab.book("rotate", name).expect(2, "shop")
+    assert {file: file.read_bytes() for file in bundles} == bundles
+    lab.book("status").expect(0)
+
+
 def test_the_second_database_is_restored_and_recovered(lab: Lab) -> None:
     ensure_both(lab)
     shop_sql(lab, "t1", "CREATE TABLE IF NOT EXISTS kept (id INT PRIMARY KEY); REPLACE INTO kept VALUES (42)")

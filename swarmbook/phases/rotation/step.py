@@ -30,6 +30,7 @@ from swarmbook.phases.rotation.selection import (
     selected_credentials,
     user_of,
 )
+from swarmbook.phases.rotation.shared_cas import require_unshared_cas
 from swarmbook.phases.rotation.stages import between_stages, find_advanced, find_undeployed, old_password
 from swarmbook.ssh.commands import sh
 from swarmbook.state.pki import CertificateAuthority, Purpose, RotationStage
@@ -89,6 +90,7 @@ class BeginRotation(Step[RotationState, Sequence[PendingRotation]]):
             selected = selected_credentials(params)
             _require_active_nodes(book, selected)
             _require_autolock(book, selected)
+            require_unshared_cas(book, selected)
             return RotationState(held=find_advanced(book) | find_undeployed(book, selected))
         if "all" not in params.rotate or params.without:
             raise UsageError(

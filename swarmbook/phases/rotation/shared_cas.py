@@ -1,0 +1,46 @@
+"""Refuse to rotate the CAs that several databases on one swarm share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from swarmbook.base.errors import UsageError
+from swarmbook.book.book import Book
+from swarmbook.components.backup.services import backup_stack
+from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.swarm.stack import CLUSTER_LABEL
+from swarmbook.params import Params
+from swarmbook.phases.rotation.selection import credential_kind
+from swarmbook.phases.rotation.stages import between_stages
+from swarmbook.ssh.commands import sh
+
+_SHARED_CAS = ("replication", "database")
+
+
+def other_stacks(params: Params, services: Iterable[str]) -> list[str]:
+    """Return the other databases' stacks, whose services are named STACK_NODE.
+
+    Example:
+        >>> other_stacks(Params(), ["galera_sw1", "galera-watch_prometheus", "shop_sw1", "shop_sw2"])
+        ['shop']
+    """
+    endings = [f"_{node}" for node in (*params.nodes, *params.without)]
+    stacks = {service.removesuffix(end) for service in services for end in endings if service.endswith(end)}
+    return sorted(stacks - {params.mariadb_cluster_name, backup_stack(params)})
+
+
+def require_unshared_cas(book: Book, selected: Sequence[str]) -> None:
+    """Refuse a rotation after which another database's members could not rejoin. A begun rotation can finish."""
+    shared = [name for name in selected if name in _SHARED_CAS and name not in between_stages(book)]
+    if not shared:
+        return
+    label = f"label={CLUSTER_LABEL}={book.cluster.name}"
+    script = sh("docker service ls --filter @{label} --format '{{.Name}}'", label=label)
+    services = book.fleet[require_swarm(book)].run(script).stdout.split()
+    if others := other_stacks(book.params, services):
+        rest = dict.fromkeys(credential_kind(name) for name in selected if name not in shared)
+        raise UsageError(
+            f"{' and '.join(shared)} cannot be rotated while another database shares the CA; nothing was changed",
+            where=", ".join(others),
+            next=f"swarmbook rotate PARAMS {' '.join(rest)}" if rest else "read docs/limits.md#operations",
+        )
