@@ -371,7 +371,8 @@ def analyze(target: Target, state: PendingWork) -> list[Analysis]:
             _require_supported(scratch, item)
             try:
                 if item.has_unknown_effect:
-                    analysis = _analyze_unknown_effect(scratch, item, sum(sizes.values()))
+                    size = involved_size(scratch.admin, item, lambda table: sizes.get(table, 0))
+                    analysis = _analyze_unknown_effect(scratch, item, size)
                     diverged.update(sizes)
                 else:
                     analysis = _analyze(scratch, item, sizes, diverged)

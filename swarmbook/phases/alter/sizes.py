@@ -32,12 +32,17 @@ def table_size(server: Server, table: SchemaObject) -> int:
 
 
 def involved_size(server: Server, item: ScriptStatement, size_of: Callable[[SchemaObject], int]) -> int:
-    """Add up the tables that a statement names, and those that it may read through views and functions."""
+    """Add up the tables that a statement names, and those that it may read through views and functions.
+
+    CALL and EXECUTE may use every object of their default database.
+    """
     # A partition can be exchanged with another table, whose rows the server then checks.
     if item.change and not item.statement.has_word("PARTITION"):
         return size_of(item.change.table)
     catalog = Catalog(server)
     named = catalog.used_by(item.statement.text, item.database)
+    if item.has_unknown_effect:
+        named.update(other for other in catalog.objects if other.database == item.database)
     indirect = catalog.with_dependencies(other for other in named if other.kind != "TABLE")
     return sum(size_of(table) for table in {*named, *indirect} if table.kind == "TABLE")
 

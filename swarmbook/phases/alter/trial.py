@@ -118,8 +118,6 @@ def _measure(server: Server, session: Server, state: PendingWork, setting: str) 
     sizes: dict[str, int] = {}
     for item in state.items:
         sizes[item.id] = involved_size(server, item, partial(table_size, server))
-        if item.has_unknown_effect:
-            sizes[item.id] = sum(table_size(server, table) for table in state.definitions if table.kind == "TABLE")
         try:
             for statement in item.preceding.values():
                 run_session_statement(session.run, statement)

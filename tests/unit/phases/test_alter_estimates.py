@@ -97,6 +97,14 @@ def test_a_large_table_in_another_database_counts_if_the_statement_uses_it(bench
     assert bench.plan(script, max_pause=100)[-1].seconds > 1
 
 
+@pytest.mark.usefixtures("large_namesake")
+def test_a_call_counts_a_table_in_another_database_only_if_its_own_database_uses_it(bench):
+    bench.sql("CREATE PROCEDURE p() UPDATE t SET n = 2")
+    with_view = bench.plan("CALL p()", max_pause=100)[-1].seconds
+    bench.sql("DROP VIEW w")
+    assert bench.plan("CALL p()", max_pause=100)[-1].seconds == 2 < with_view
+
+
 @pytest.mark.parametrize(
     ("partitions", "script"),
     [
