@@ -11,13 +11,17 @@ from swarmbook.model.checks import Check
 
 DOWN_SECTION = "down section"
 AFTER_EXIT = "statements after EXIT"
+OTHER_VERSIONS = "statements for other server versions"
 TRANSACTION_CONTROL = "statements that control transactions"
 #: A dump has table locks and settings around every table. Sections can hold anything, so they are all listed.
 _MAX_LISTED_RANGES = 8
-#: The client's other terminators, and the beginnings of statements that change data. The lookahead excludes privileges.
+#: The client's other terminators, and the beginnings of statements that matter. The lookaheads exclude privileges.
 _NEXT_STATEMENT = re.compile(
-    r"\\g\s*\S|\b((INSERT|REPLACE)\s+(\w+\s+)?INTO|UPDATE\s+\S+\s+SET|DELETE\s+FROM|TRUNCATE\s+[\w`]+|CALL|RENAME\s+TABLE"
-    r"|(CREATE|ALTER|DROP)\s+(OR|DATABASE|SCHEMA|TABLE|(UNIQUE\s+)?INDEX|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|SEQUENCE))"
+    r"\\g\s*\S|\n\s*(USE|SOURCE)\s+\S+$"
+    r"|(?<!\bON\s)(?<!\bOR\s)(?<!\bKEY\s)\b(INSERT|REPLACE|UPDATE|DELETE)\s+(?!ON\b|HISTORY\s*(,|ON\b))[\w`]"
+    r"|\b(TRUNCATE\s+[\w`]+|CALL|RENAME\s+TABLE|LOAD\s+(DATA|XML)"
+    r"|(CREATE|ALTER|DROP)\s+(OR|DEFINER|ALGORITHM|IGNORE|ONLINE|DATABASE|SCHEMA|(TEMPORARY\s+)?TABLE"
+    r"|((UNIQUE|FULLTEXT|SPATIAL)\s+)?INDEX|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|SEQUENCE))"
     r"(?!\w|\s*(,|ON\b))",
     re.I,
 )
@@ -84,4 +88,6 @@ def hides_a_statement(statement: Statement) -> bool:
     is_show = bool(statement.match("SHOW|DESC"))
     # SHOW CREATE TABLE and DESCRIBE DELETE name a statement in their second word.
     own_words = re.findall(r"^\w*\s*\w*" if is_show else r"^\w*", code)[0]
+    if not statement.changes_rows and re.search(r"\n\s*SET\s+(?!USER\b)", code, re.I):
+        return True
     return bool(_NEXT_STATEMENT.search(code, len(own_words)))

@@ -11,6 +11,8 @@ from swarmbook.components.sql.statements import COMMENT, QUOTED, Statement, assi
 #: At the start of a statement, the client takes two hyphens as a comment even if no space follows.
 _LEADING_COMMENTS = re.compile(rf"(?:\s+|\xef\xbb\xbf|--[^\n]*\n|{COMMENT})*".encode(), re.S)
 _DELIMITER = re.compile(rb"DELIMITER[ \t]+(\S+)([^\n]*)\n", re.I)
+#: A comment extends to the next line feed, so it would swallow the lines of a classic Mac OS file.
+_HIDDEN_LINE = re.compile(rb"(?:--|#)[^\r\n]*\r+[ \t]*\w[^\n]*;")
 _INSERT_END = re.compile(rb";\r?\n")
 _SHIFT_JIS = r"[\x81-\x9f\xe0-\xfc][\x40-\x7e\x80-\xfc]"
 #: The two-byte characters of the character sets in which a second byte can look like a backslash or a backtick.
@@ -91,7 +93,8 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
 
     Raises:
         UnterminatedStatement: The script ends in a string or a comment, or lacks a delimiter that it needs.
-        UnclearScript: A statement follows DELIMITER on the same line, where the client ignores it.
+        UnclearScript: A statement follows DELIMITER on the same line, where the client ignores it,
+            or a comment that ends with a carriage return only.
     """
     buffer = comments = b""
     position = 0
@@ -110,10 +113,13 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
         buffer = buffer[position:] + lines
         position = counted = 0
         while leading := _LEADING_COMMENTS.match(buffer, position):
+            if hidden := _HIDDEN_LINE.search(leading[0]):
+                line += buffer.count(b"\n", counted, position + hidden.start())
+                raise UnclearScript(line, "ends with a carriage return only", "convert the line ends to LF")
             comments += leading[0]
             position = leading.end()
             if command := _DELIMITER.match(buffer, position):
-                if command[2].strip()[:1].isalpha():
+                if Statement(command[2]).code[:1].isalpha():
                     line += buffer.count(b"\n", counted, position)
                     raise UnclearScript(line, "has text after DELIMITER", "move that text to a line of its own")
                 # The line break keeps the distance between the comments and the statement.
@@ -134,7 +140,7 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
             position = span[1]
     if position < len(buffer):
         raise UnterminatedStatement
-    yield Statement(b"", comments)
+    yield Statement(b"", comments, line=line + buffer.count(b"\n", counted))
 
 
 def _whole_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:

@@ -113,9 +113,14 @@ def assignments(statement: Statement) -> list[tuple[str, str]]:
     text = statement.code[len("SET") :] + ","
     parts = []
     start = 0
+    is_global = False
     for comma in top_level_matches(",", text, statement.quoted):
         part = text[start : comma.start()].strip()
-        parts.append((variable_name(part), part))
+        # The keywords GLOBAL and SESSION also apply to the later assignments, except to those that begin with @.
+        if scope := re.match(r"(global|session|local)\s", part, re.I):
+            is_global = scope[1].lower() == "global"
+        inherits_global = is_global and re.match(rf"{TABLE}\s*:?=", part)
+        parts.append(("global" if inherits_global else variable_name(part), part))
         start = comma.end()
     return parts
 

@@ -206,9 +206,11 @@ class _Selection:
     def _settings(self, statement: Statement) -> Statement | None:
         settings = assignments(statement)
         kept = []
+        skipped_variables = {variable for variable, _ in settings if _SKIPPED_VARIABLES.fullmatch(variable)}
+        for variable in sorted(skipped_variables):
+            self._skip(f"SET {variable.upper()}", statement)
         for variable, text in settings:
-            if _SKIPPED_VARIABLES.fullmatch(variable):
-                self._skip(f"SET {variable.upper()}", statement)
+            if variable in skipped_variables:
                 continue
             kept.append(text)
             if variable in ("names", "charset", "character", "character_set_client"):

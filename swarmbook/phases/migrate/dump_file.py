@@ -19,6 +19,7 @@ import zstandard
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.components.sql.sections import END_OF_FILE
 
 _OPENERS: dict[bytes, Callable[..., Any]] = {
     rb"\x1f\x8b": gzip.open,
@@ -32,6 +33,9 @@ _DUMP_AGAIN = "create the dump again with mariadb-dump or mysqldump; then: swarm
 _FIRST_FILES = ("*schema-create.sql*", "*schema-sequence.sql*", "*schema.sql*")
 _LAST_FILES = ("*schema-post.sql*", "*schema-view.sql*", "*schema-triggers.sql*", "*_routines.sql*")
 _SQL_SUFFIXES = (".sql", ".sql.gz", ".sql.zst")
+#: The files that undo a migration, as golang-migrate, Diesel, Flyway, Postgrator and Sqitch name them.
+_DOWN_FILE = re.compile(r"(?i:(^|[/._-])(down|undo|rollback|revert)\.)|(^|/)(U\d[\d._]*__|(down|rollback|revert)/)")
+_MAX_NAMED_FILES = 8
 #: MySQL's mysqldump writes nothing but such lines with --compact --no-create-info.
 _DUMPED_ROWS = rb"INSERT INTO `[^`]+` (\(.*?\) )?VALUES \("
 _DUMP_PROGRAM = rb"^-- (MariaDB|MySQL) dump |999999\\- enable the sandbox mode|SET @saved_cs_client"
@@ -84,8 +88,14 @@ def _require_rows_in_sql(dump: Path, names: list[str]) -> None:
     """Refuse a dump that keeps its rows in separate files, as with --tab. Its SQL files would give empty tables."""
     for name in names:
         is_table_text = name.endswith(".txt") and f"{name.removesuffix('.txt')}.sql" in names
-        if is_table_text or re.search(r"\.(tsv|csv|dat)\b", name):
+        if is_table_text or re.search(r"\.(tsv|csv|dat)\b|\.dump$", name, re.I):
             raise invalid_dump_error(dump, f"it has rows that are not SQL, in {name}")
+
+
+def _names_of(files: list[Path]) -> str:
+    names = ", ".join(file.name for file in files[:_MAX_NAMED_FILES])
+    more = len(files) - _MAX_NAMED_FILES
+    return f"{names} and {more} more" if more > 0 else names
 
 
 def _folder_error(folder: Path) -> UsageError:
@@ -94,6 +104,10 @@ def _folder_error(folder: Path) -> UsageError:
     files = sorted(file for file in folder.rglob("*") if file.name.endswith(_SQL_SUFFIXES))
     if not files:
         return invalid_dump_error(folder, "it is a folder without SQL files")
+    if down_files := [file for file in files if _DOWN_FILE.search(file.relative_to(folder).as_posix())]:
+        problem = f"it is a folder with files that seem to undo migrations: {_names_of(down_files)}"
+        advice = "copy the folder without these files, or rename them; then: swarmbook migrate PARAMS --dump FOLDER"
+        return invalid_dump_error(folder, problem, advice)
     problem = "it is a folder, whose files must be joined"
     database = option = ""
     # mydumper's files have no USE statement, so only the files of one database can be joined.
@@ -101,6 +115,8 @@ def _folder_error(folder: Path) -> UsageError:
         database = databases[0]
         option = f" --database {shlex.quote(database)}"
         problem += f" for each of its databases: {', '.join(databases)}"
+    if others := sorted({file for file in folder.rglob("[!.]*") if file.is_file()} - set(files)):
+        problem += f"; the command leaves out {_names_of(others)}"
     suffixes = [suffix for suffix in _SQL_SUFFIXES if any(file.name.endswith(suffix) for file in files)]
     is_sql = " -o ".join(f"-name '*{suffix}'" for suffix in suffixes)
     find_command = f"find {shlex.quote(str(folder))} \\( {is_sql} \\)"
@@ -112,7 +128,8 @@ def _folder_error(folder: Path) -> UsageError:
     lists = "; ".join(f"{find_command} {test} -print0 | sort -zV" for test in (*first, rows, *last))
     reader = "zstd" if files[0].suffix == ".zst" else "gzip"
     joined = shlex.quote(f"{folder}.joined.sql")
-    command = f"""({lists}) | xargs -0 -n 1 sh -c '{reader} -cdf "$1" && echo' - > {joined}"""
+    print_file = f'{reader} -cdf "$1" && echo && echo "{END_OF_FILE}"'
+    command = f"({lists}) | xargs -0 -n 1 sh -c '{print_file}' - > {joined}"
     return invalid_dump_error(folder, problem, f"{command}; then: swarmbook migrate PARAMS --dump {joined}{option}")
 
 

@@ -19,6 +19,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.sql.rewrite import rewrite_for_galera
 from swarmbook.components.sql.schema import SchemaObject
+from swarmbook.components.sql.sections import END_OF_FILE
 from swarmbook.components.sql.splitting import split
 from swarmbook.components.sql.statements import Statement
 from swarmbook.phases.migrate.direct_sql import direct_statements
@@ -182,6 +183,15 @@ def scan(tmp_path, script):
         "SET unique_checks = 0\nINSERT INTO t VALUES (1);",
         "DROP DATABASE IF EXISTS shop\nCREATE DATABASE shop;",
         "DELETE FROM mysql.db\nCALL fill();",
+        "FLUSH PRIVILEGES\nUSE other;",
+        "FLUSH PRIVILEGES\nINSERT t VALUES (1);",
+        "FLUSH PRIVILEGES\nUPDATE IGNORE t a SET n = 1;",
+        "FLUSH PRIVILEGES\nDELETE t FROM t;",
+        "FLUSH PRIVILEGES\nLOAD DATA INFILE 'x' INTO TABLE t;",
+        "FLUSH PRIVILEGES\nCREATE ALGORITHM=MERGE VIEW v AS SELECT 1;",
+        "SET unique_checks = 0\nSET time_zone = '+02:00';",
+        "DELIMITER ; /* seed */ INSERT INTO t VALUES (1);\n",
+        "-- seed\rINSERT INTO t VALUES (1);\r",
         "DROP TABLE mysql.old, t;",
         "DELIMITER // INSERT INTO t VALUES (1) //\n",
     ],
@@ -203,6 +213,10 @@ def test_a_direct_load_does_not_skip_a_statement_that_follows_without_a_delimite
         "GRANT SELECT, INSERT,\nUPDATE, CREATE VIEW, ALTER ROUTINE, DROP,\nCREATE VIEW ON app.* TO u",
         "CREATE USER u IDENTIFIED BY 'DELETE FROM t'",
         f"INSERT INTO mysql.help_topic VALUES ('{'DELETE FROM t ' * 50}')",
+        "REVOKE DELETE HISTORY ON t FROM u",
+        "GRANT UPDATE (n), INSERT ON t TO u",
+        "INSERT INTO mysql.a VALUES (1) ON DUPLICATE KEY UPDATE n = 2",
+        "SET GLOBAL event_scheduler = ON",
         "SHOW CREATE TABLE t",
         "DESCRIBE DELETE FROM t",
         "DROP TABLE mysql.a, mysql.b",
@@ -265,4 +279,35 @@ def test_the_command_for_a_folder_joins_one_database_in_a_loadable_order(tmp_pat
     with pytest.raises(UsageError) as refusal:
         scan_dump(folder, "app")
     subprocess.run(refusal.value.next.partition("; then: ")[0], shell=True, check=True)
-    assert (tmp_path / "my dump.joined.sql").read_text().split() == names
+    assert (tmp_path / "my dump.joined.sql").read_text().replace(END_OF_FILE, "").split() == names
+
+
+def test_a_down_section_of_a_joined_folder_ends_with_its_file(tmp_path):
+    (folder := tmp_path / "migrations").mkdir()
+    for name in "tu":
+        (folder / f"{name}.sql").write_text(f"CREATE TABLE {name} (n INT);\n-- //@UNDO\nDROP TABLE {name};")
+    (folder / "v.SQL").touch()
+    with pytest.raises(UsageError) as refusal:
+        scan_dump(folder, "app")
+    assert "v.SQL" in refusal.value.seen
+    subprocess.run(refusal.value.next.partition("; then: ")[0], shell=True, check=True)
+    contents = scan_dump(tmp_path / "migrations.joined.sql", "app")
+    assert {table.name for table in contents.created} == {"t", "u"}
+    assert skipped_lines(contents.skipped) == [(3, 3), (7, 7)]
+
+
+@pytest.mark.parametrize("name", ["1_init.down.sql", "down.sql", "U1.2__init.sql", "001.undo.init.sql", "T.CSV"])
+def test_a_folder_with_a_file_that_must_not_be_joined_gets_no_command(tmp_path, name):
+    (tmp_path / "1_init.up.sql").write_text("CREATE TABLE t (n INT);")
+    (tmp_path / name).write_text("DROP TABLE t;")
+    with pytest.raises(UsageError) as refusal:
+        scan_dump(tmp_path, "app")
+    assert name in refusal.value.seen
+    assert "xargs" not in refusal.value.next
+
+
+def test_the_keyword_global_also_applies_to_later_assignments(tmp_path):
+    settings = "GLOBAL max_connections = 9, time_zone = '+02:00', @a = 1, @@sql_notes = 0, SESSION b = 2, c = 3"
+    (file := tmp_path / "script").write_text(f"SET {settings};")
+    (entry,) = read_dump(file, "app", DumpContents())
+    assert entry.statement.text == "SET @a = 1, @@sql_notes = 0, SESSION b = 2, c = 3"

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.components.sql.sections import up_section
-from swarmbook.components.sql.skipped import DOWN_SECTION, Skipped, SkippedPart
+from swarmbook.components.sql.skipped import DOWN_SECTION, OTHER_VERSIONS, Skipped, SkippedPart
 from swarmbook.components.sql.splitting import UnclearScript, split
 
 
@@ -30,6 +30,9 @@ def select(script: str) -> tuple[str, Skipped]:
         ("-- Up\nA;\n-- Down\nB;\n-- Up\nC;", "AC"),
         ("-- Up Migration\nA;\n-- Down Migration\nB;", "A"),
         ("USE a;\n-- === UP ===\nA;\n/*****\n * DOWN\n *****/\nB;", "USE aA"),
+        ("A;\n-- //@UNDO\nB;\n-- swarmbook: end of file\nC;\n-- //@UNDO\nD;", "AC"),
+        ("A;\n-- swarmbook: end of file\n-- Up\nB;\n-- Down\nC;", "AB"),
+        ("-- migrate:up\nA;\n-- Revert the last change\nB;\n-- migrate:down\nC;", "AB"),
         ("-- migrate:up\nA;\n-- Rollback\n-- migrate:down\n-- Down: drop it\nB;", "A"),
     ],
 )
@@ -45,11 +48,18 @@ def test_a_down_section_is_skipped(script: str, expected: str) -> None:
         "A;\n-- down payments\nB;\n-- ROLLBACK;\nC;",
         "A;\n-- Up: the host answers\nB;\n-- up\nC;",
         "--changeset a:1\nA;\n--rollback DROP TABLE t;\nB;\n-- Down: DROP TABLE u;\nC;",
+        "A;\n-- Revert the prices\nB;\n-- update the rest\n-- down_time is in seconds\nC;",
         "A; B; C;\n-- Down: nothing to do\n",
     ],
 )
 def test_ordinary_comments_skip_nothing(script: str) -> None:
     assert select(script) == ("ABC", Skipped())
+
+
+def test_a_statement_for_another_server_version_is_recorded() -> None:
+    run, skipped = select("/*M!999999\\- enable the sandbox mode */\nA;\n/*!50700 B */;\nC;\n/*!80016\nD */;\n")
+    assert run == "AC"
+    assert skipped.parts == {OTHER_VERSIONS: SkippedPart(2, [(3, 3), (5, 6)])}
 
 
 def test_a_marker_in_a_string_is_data() -> None:
@@ -73,6 +83,19 @@ def test_a_marker_in_a_string_is_data() -> None:
         ("-- +goose Up\nA;\n-- down\nB;", 3),
         ("-- +goose Up\nA;\n-- +goose Down\nB;\n-- up\nC;", 5),
         ("-- Up\nA;\n-- Down\nB;\n-- Up: the next file\nC;", 5),
+        ("-- upgrade --\nA;\n-- downgrade --\nB;", 3),
+        ("-- 1 up\nA;\n-- 1 down\nB;", 3),
+        ("A;\n-- evolution 1 !Downs\nB;", 2),
+        ("A;\n-- // Revert @UNDO\nB;", 2),
+        ("-- Up\nA;\n-- DOWN migration for t\nB;", 3),
+        ("-- Up\nA;\n-- Revert\nB;", 3),
+        ("-- Up\nA;\n-- ____ DOWN ____\nB;", 3),
+        ("A;\n-- Rollback: drops t; data is lost\nB;", 2),
+        ("-- +goose Down\nA;\n-- +goose StatementEnd-- +goose Up\nB;", 3),
+        ("-- migrate:up\nA\n-- migrate:down\nB;\nC;", 3),
+        ("-- migrate:down\nA\n\n-- migrate:up\nB;", 4),
+        ("-- Up\nA\n-- Down\nB;\nC;", 3),
+        ("A\n-- swarmbook: end of file\nB;", 2),
     ],
 )
 def test_a_doubtful_comment_is_refused_with_its_line(script: str, line: int) -> None:
