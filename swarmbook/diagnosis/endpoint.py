@@ -54,5 +54,5 @@ def endpoint_lines(writer: str, addresses: Mapping[str, Address]) -> list[str]:
     if address.password_file:
         lines.append(f"            password: cat {shell_quoted(address.password_file)}")
     names = " and ".join(address.consul for address in addresses.values())
-    lines.append(f"  no proxy  {names}; outside the overlay, they need mariadb_port and a node as DNS server")
+    lines.append(f"  no proxy  {names}; see docs/applications.md#connect-without-the-proxy")
     return lines
