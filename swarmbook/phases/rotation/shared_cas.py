@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from swarmbook.base.errors import UsageError
+from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.preconditions import require_swarm
@@ -13,8 +13,19 @@ from swarmbook.params import Params
 from swarmbook.phases.rotation.selection import credential_kind
 from swarmbook.phases.rotation.stages import between_stages
 from swarmbook.ssh.commands import sh
+from swarmbook.ssh.probe import Probe, names
 
 _SHARED_CAS = ("replication", "database")
+
+
+def _services_probe(cluster: str) -> Probe[tuple[str, ...] | None]:
+    """Build a probe for the names of the cluster's services. It returns None if the manager cannot list them."""
+    script = sh(
+        """found=$(docker service ls --filter @{label} --format '{{.Name}}') || echo yes | as failed
+printf %s "$found" | as services""",
+        label=f"label={CLUSTER_LABEL}={cluster}",
+    )
+    return Probe(script, lambda facts: None if "failed" in facts else names(facts["services"]))
 
 
 def other_stacks(params: Params, services: Iterable[str]) -> list[str]:
@@ -34,9 +45,10 @@ def require_unshared_cas(book: Book, selected: Sequence[str]) -> None:
     shared = [name for name in selected if name in _SHARED_CAS and name not in between_stages(book)]
     if not shared:
         return
-    label = f"label={CLUSTER_LABEL}={book.cluster.name}"
-    script = sh("docker service ls --filter @{label} --format '{{.Name}}'", label=label)
-    services = book.fleet[require_swarm(book)].run(script).stdout.split()
+    manager = require_swarm(book)
+    services = book.fleet[manager].ask(_services_probe(book.cluster.name))
+    if services is None:
+        raise WorldError("the swarm's services cannot be listed", where=manager, next="swarmbook status PARAMS")
     if others := other_stacks(book.params, services):
         rest = dict.fromkeys(credential_kind(name) for name in selected if name not in shared)
         raise UsageError(
