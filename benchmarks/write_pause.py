@@ -28,17 +28,27 @@ def build(lab: Lab) -> None:
     lab.command("sql", "CREATE TABLE written (id SERIAL)")
 
 
+def _read_passwords(secrets: Path) -> list[bytes]:
+    """Return the application's passwords, with the old one first."""
+    passwords = []
+    for file in sorted(secrets.glob("galera-password*"), reverse=True):
+        with contextlib.suppress(FileNotFoundError):
+            passwords.append(file.read_bytes().strip())
+    return passwords
+
+
 def _insert_rows(endpoints: list[Endpoint], secrets: Path, done: threading.Event, commits: list[float]) -> None:
+    # PyMySQL can use only the old password until it is revoked, which is long after its file is deleted.
+    initial_passwords = _read_passwords(secrets)
     for endpoint in itertools.takewhile(lambda _: not done.is_set(), itertools.cycle(endpoints)):
-        # PyMySQL can use only the old password until it is revoked.
-        for file in sorted(secrets.glob("galera-password*"), reverse=True):
+        for password in dict.fromkeys([*initial_passwords, *_read_passwords(secrets)]):
             with (
                 contextlib.suppress(pymysql.MySQLError, OSError),
                 pymysql.connect(
                     host=endpoint.host,
                     port=endpoint.port,
                     user="app",
-                    password=file.read_bytes().strip(),
+                    password=password,
                     database="app",
                     autocommit=True,
                     ssl={"verify_mode": False},
