@@ -1,9 +1,10 @@
-"""Time `rotate all` against a released commit, and compare the write pauses of maintenance with a killed writer's.
+"""Time `rotate all` against a released commit, and measure the write pauses of maintenance.
 
 Usage: python -m benchmarks.maintenance COMMIT [--repeat 3]
 
 Each side builds a lab of three nodes. A client inserts rows through the endpoint, and reconnects after an error.
 Every second `rotate all` revokes the old password and database CA. Every second `scale` removes the added node.
+For the pause after a killed writer, see :mod:`benchmarks.failover`.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from collections.abc import Callable
 
 from benchmarks.outage import open_lab
 from benchmarks.paired import alternate, ratio_of
-from benchmarks.write_pause import NODES, build, kill_writer, writing
+from benchmarks.write_pause import NODES, build, writing
 from tools.lab import Lab, checkout, columns, interrupt, new_lab
 
 _ADDED_NODE = "sw4"
@@ -63,7 +64,6 @@ def main() -> None:
             _report(f"longest pause in rotate all at {options.commit}", rotation_pauses[released]),
         ]
         actions: dict[str, Callable[[Lab], object]] = {
-            "after a killed writer": kill_writer,
             "in roll members": lambda lab: lab.command("roll", "members"),
             "in scale": _scale,
         }
