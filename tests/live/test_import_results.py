@@ -323,8 +323,10 @@ def test_a_repeated_import_of_rows_does_not_double_them(cluster):
     app(cluster, "CREATE TABLE zones (id INT PRIMARY KEY) SELECT 1 id")
     app(cluster, "CREATE TABLE audit (page INT)")
     app(cluster, "CREATE TRIGGER noted AFTER INSERT ON visits FOR EACH ROW INSERT INTO audit VALUES (NEW.page)")
-    rows = "INSERT INTO visits VALUES (1), (2); INSERT INTO zones VALUES (1);"
+    # The DDL commits the first rows, which would otherwise be rolled back with the failing batch.
+    rows = "INSERT INTO visits VALUES (1), (2); DROP VIEW IF EXISTS missing; INSERT INTO zones VALUES (1);"
     load(cluster, rows, "--yes").refused(3, "1062")
+    assert everywhere(cluster, "SELECT COUNT(*) FROM visits") == "2"
     app(cluster, "DELETE FROM zones")
     load(cluster, rows, "--yes").refused(2, "--again")
     load(cluster, rows, "--yes", "--again").expect(0)
