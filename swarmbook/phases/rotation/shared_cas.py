@@ -7,8 +7,10 @@ from collections.abc import Iterable, Sequence
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.backup.services import backup_stack
+from swarmbook.components.galera.members import endpoint_stack, monitoring_stack
 from swarmbook.components.preconditions import require_swarm
-from swarmbook.components.swarm.stack import CLUSTER_LABEL
+from swarmbook.components.swarm.anchor import anchor_stack
+from swarmbook.components.swarm.stack import CLUSTER_LABEL, CONSUL
 from swarmbook.params import Params
 from swarmbook.phases.rotation.selection import credential_kind
 from swarmbook.phases.rotation.stages import between_stages
@@ -34,10 +36,15 @@ def other_stacks(params: Params, services: Iterable[str]) -> list[str]:
     Example:
         >>> other_stacks(Params(), ["galera_sw1", "galera-watch_prometheus", "shop_sw1", "shop_sw2"])
         ['shop']
+        >>> other_stacks(Params(nodes=["server"]), ["galera_server", "consul_server"])
+        []
     """
     endings = [f"_{node}" for node in (*params.nodes, *params.without)]
     stacks = {service.removesuffix(end) for service in services for end in endings if service.endswith(end)}
-    return sorted(stacks - {params.mariadb_cluster_name, backup_stack(params)})
+    own = {params.mariadb_cluster_name, backup_stack(params)}
+    # A node can have the name of a service in these stacks.
+    own |= {CONSUL, anchor_stack(params.overlay_network), endpoint_stack(params), monitoring_stack(params)}
+    return sorted(stacks - own)
 
 
 def require_unshared_cas(book: Book, selected: Sequence[str]) -> None:
