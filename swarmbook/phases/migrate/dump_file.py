@@ -88,7 +88,7 @@ def _require_rows_in_sql(dump: Path, names: list[str]) -> None:
     """Refuse a dump that keeps its rows in separate files, as with --tab. Its SQL files would give empty tables."""
     for name in names:
         is_table_text = name.endswith(".txt") and f"{name.removesuffix('.txt')}.sql" in names
-        if is_table_text or re.search(r"\.(tsv|csv|dat)\b|\.dump$", name, re.I):
+        if is_table_text or re.search(r"\.(tsv|csv|dat)\b|\.dump\Z", name, re.I):
             raise invalid_dump_error(dump, f"it has rows that are not SQL, in {name}")
 
 

@@ -43,8 +43,9 @@ def other_stacks(params: Params, services: Iterable[str]) -> list[str]:
     stacks = {service.removesuffix(end) for service in services for end in endings if service.endswith(end)}
     own = {params.mariadb_cluster_name, backup_stack(params)}
     # A node can have the name of a service in these stacks.
-    own |= {CONSUL, anchor_stack(params.overlay_network), endpoint_stack(params), monitoring_stack(params)}
-    return sorted(stacks - own)
+    own |= {CONSUL, endpoint_stack(params), monitoring_stack(params)}
+    anchor_suffix = anchor_stack("")
+    return sorted(stack for stack in stacks - own if not stack.endswith(anchor_suffix))
 
 
 def require_unshared_cas(book: Book, selected: Sequence[str]) -> None:

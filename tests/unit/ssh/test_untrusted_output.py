@@ -115,6 +115,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.galera.sql:_service_exists_probe": [("galera_sw1",)],
     "swarmbook.phases.rolling.turn:_engine_upgrade_probe": [(FAMILIES["debian"],)],
     "swarmbook.components.health_gate:_incomplete_services_probe": [("lab",)],
+    "swarmbook.phases.rotation.shared_cas:_services_probe": [("lab",)],
     "swarmbook.phases.restore.probe:data_directory_probe": [(Params(), "sw1")],
     "swarmbook.components.galera.replication_source:_source_probe": [("galera_sw1", "SELECT 1")],
     "swarmbook.components.galera.source_connection:connection_probe": [(["10.0.0.1:3306"],)],
