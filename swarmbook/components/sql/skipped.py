@@ -15,7 +15,7 @@ OTHER_VERSIONS = "statements for other server versions"
 TRANSACTION_CONTROL = "statements that control transactions"
 #: A dump has table locks and settings around every table. Sections can hold anything, so they are all listed.
 _MAX_LISTED_RANGES = 8
-#: The client's other terminators, and the beginnings of statements that matter. The lookaheads exclude privileges.
+#: The client's other terminators, and the beginnings of statements. The lookarounds exclude privileges and clauses.
 _NEXT_STATEMENT = re.compile(
     r"\\g\s*\S|\n\s*(USE|SOURCE)\s+\S+$"
     r"|(?<!\bON\s)(?<!\bOR\s)(?<!\bKEY\s)\b(INSERT|REPLACE|UPDATE|DELETE)\s+(?!ON\b|HISTORY\s*(,|ON\b))[\w`]"

@@ -93,8 +93,8 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
 
     Raises:
         UnterminatedStatement: The script ends in a string or a comment, or lacks a delimiter that it needs.
-        UnclearScript: A statement follows DELIMITER on the same line, where the client ignores it,
-            or a comment that ends with a carriage return only.
+        UnclearScript: A statement follows DELIMITER on the same line, where the client ignores it.
+            Also raised if a comment's line ends with a carriage return only, which would hide the next statement.
     """
     buffer = comments = b""
     position = 0

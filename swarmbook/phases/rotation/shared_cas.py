@@ -48,9 +48,25 @@ def other_stacks(params: Params, services: Iterable[str]) -> list[str]:
     return sorted(stack for stack in stacks - own if not stack.endswith(anchor_suffix))
 
 
+def other_rotations(selected: Sequence[str], begun: Sequence[str]) -> list[str]:
+    """List the rotations to suggest instead. Repeating a begun one would revoke a value that clients may still use.
+
+    The passwords of ``mariadb_users`` are left out, because each needs ``--user``.
+
+    Example:
+        >>> other_rotations(["consul", "replication", "password", "password of report"], begun=["password"])
+        ['consul']
+        >>> other_rotations(["database", "password"], begun=[])
+        ['password']
+    """
+    excluded = {*_SHARED_CAS, *begun}
+    return [name for name in selected if name == credential_kind(name) and name not in excluded]
+
+
 def require_unshared_cas(book: Book, selected: Sequence[str]) -> None:
     """Refuse a rotation after which another database's members could not rejoin. A begun rotation can finish."""
-    shared = [name for name in selected if name in _SHARED_CAS and name not in between_stages(book)]
+    begun = between_stages(book)
+    shared = [name for name in selected if name in _SHARED_CAS and name not in begun]
     if not shared:
         return
     manager = require_swarm(book)
@@ -58,7 +74,7 @@ def require_unshared_cas(book: Book, selected: Sequence[str]) -> None:
     if services is None:
         raise WorldError("the swarm's services cannot be listed", where=manager, next="swarmbook status PARAMS")
     if others := other_stacks(book.params, services):
-        rest = dict.fromkeys(credential_kind(name) for name in selected if name not in shared)
+        rest = other_rotations(selected, begun)
         raise UsageError(
             f"{' and '.join(shared)} cannot be rotated while another database shares the CA; nothing was changed",
             where=", ".join(others),
