@@ -58,6 +58,7 @@ def test_make_run_builds_a_cluster(lab: Lab) -> None:
     assert lab.machine("sw1").try_sh("test -w /proc/sys/kernel/core_pattern")[0] == 1
 
 
+@pytest.mark.slow
 def test_the_commands_of_the_transcripts_work_when_typed(lab: Lab) -> None:
     built(lab)
     lines = check_transcripts(lab, lab.runs[0], replays=True)

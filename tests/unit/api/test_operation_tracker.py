@@ -59,6 +59,7 @@ def run(command, *, killed_in="", fails_in="", changes=True, off=(), **values):
     return completed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "values", "own"),
     [("rotate", {"rotate": ["password"]}, "29"), ("replace", {"replace": ["sw3"]}, "23"), ("restore", {}, "27")],
@@ -81,6 +82,7 @@ def test_another_rotation_is_refused_until_the_first_has_finished(unfinished):
     assert unfinished() == ["rotate password"]
 
 
+@pytest.mark.slow
 def test_run_finishes_a_rotation_only_if_its_secrets_were_generated(unfinished, capsys):
     run("rotate", rotate=["all"], killed_in="29")
     run("run")
@@ -142,6 +144,7 @@ def test_an_early_failure_keeps_what_others_have_recorded_meanwhile(unfinished):
     assert unfinished() == ["rotate password"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_second_stage", [False, True])
 def test_a_rotation_that_was_killed_in_its_first_notebook_advances_only_once(unfinished, is_second_stage):
     cluster = Cluster("lab")
@@ -167,6 +170,7 @@ def test_another_database_does_not_finish_a_rotation(unfinished):
     assert unfinished() == ["rotate password"]
 
 
+@pytest.mark.slow
 def test_what_needs_a_skipped_node_stays_to_do(unfinished):
     run("rotate", rotate=["all"], off=["sw3"])
     run("rotate", rotate=["password"], off=["sw3"])
