@@ -60,6 +60,16 @@ def test_a_runbook_keeps_the_name_under_which_its_secrets_are_stored(home: Path)
     assert runs_folder_name(runbook) == "web-eu"
 
 
+def test_a_runbook_does_not_take_over_the_secrets_of_a_similar_name(home: Path) -> None:
+    (home / "clusters/web/secrets").mkdir(parents=True)
+    (home / "clusters/web/secrets/token").touch()
+    for run, executed in (("first", "web.ipynb"), ("second", "41_web.eu.ipynb")):
+        (home / "runs/web" / run).mkdir(parents=True)
+        (home / "runs/web" / run / executed).touch()
+    names = [runs_folder_name(notebook(home / f"{stem}.ipynb", OPEN_BOOK)) for stem in ("web", "web.eu", "web.us")]
+    assert names == ["web", "web", "web-us"]
+
+
 @pytest.mark.parametrize(
     ("source", "expected"),
     [
