@@ -373,7 +373,9 @@ def explain(name: str | None, as_json: bool) -> None:
     if name not in failures:
         close = difflib.get_close_matches(name, failures, n=1)
         raise UsageError(
-            f"no known failure {name}", seen=f"did you mean {close[0]}?" if close else None, next="swarmbook explain"
+            f"no known failure {name}",
+            seen=f"did you mean {close[0]}?" if close else None,
+            next="to list the known failures: swarmbook explain. For a code from status, run swarmbook status PARAMS, which prints the remedy",
         )
     failure = failures[name]
     if as_json:
