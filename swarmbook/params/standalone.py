@@ -6,7 +6,6 @@ import hashlib
 import re
 import unicodedata
 from collections.abc import Iterable, Sequence
-from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import ParameterError
@@ -79,32 +78,17 @@ def declared_cluster(notebooks: Sequence[UserNotebook]) -> str:
 
 def runs_folder_name(notebook: UserNotebook) -> str:
     """Return the directory in ``runs/`` for a notebook whose parameters name no cluster."""
-    stem = _unnumbered_stem(notebook.path)
+    stem = unicodedata.normalize("NFC", re.sub(r"^\d\d_", "", notebook.path.stem))
     if any(map(_is_non_latin, stem)):
         name = _transliterated_name(stem)
-    else:
+    elif notebook.is_plain:
         name = suggest_node_name(stem.replace(".", "-"))
         if len(stem) > _MAX_NAME_LENGTH:
             name = _with_hash(name, stem)
-        released = suggest_node_name(stem)
-        if not notebook.is_plain and not (home() / "clusters" / name).exists() and _has_state_under(released, stem):
-            name = released
+    else:
+        # A runbook's generated secrets and host keys are stored under this name, so it must never change.
+        name = suggest_node_name(stem)
     return f"{name[:23]}-notebook" if is_provisioned(name) else name
-
-
-def _unnumbered_stem(path: Path) -> str:
-    return unicodedata.normalize("NFC", re.sub(r"^\d\d_", "", path.stem))
-
-
-def _has_state_under(released: str, stem: str) -> bool:
-    """Tell whether a runbook's generated secrets or host keys are stored under the name that release 0.5.0 gave it."""
-    folder = home() / "clusters" / released
-    has_state = any(folder.glob("secrets/*")) or (folder / "known_hosts").exists()
-    if not has_state or is_provisioned(released):
-        return False
-    # If the runs were moved away, the owner is unknown. A new name would replace secrets that may be in use.
-    recorded = {_unnumbered_stem(path) for path in (home() / "runs" / released).glob("*/*.ipynb")}
-    return stem in recorded or not recorded
 
 
 def _is_non_latin(character: str) -> bool:

@@ -1,4 +1,7 @@
-"""Phase 08: draw the timeline of the recorded runs."""
+"""Phase 08: draw the timeline of the recorded runs.
+
+Released notebooks import this module as ``history``, so it keeps that name.
+"""
 
 from __future__ import annotations
 

@@ -50,24 +50,20 @@ def test_similar_names_get_their_own_histories(home: Path) -> None:
     assert len(set(names)) == len(stems) and max(map(len, names)) == 32
 
 
-def test_a_runbook_keeps_the_name_under_which_its_secrets_are_stored(home: Path) -> None:
-    runbook = notebook(home / "web.eu.ipynb", OPEN_BOOK)
-    assert runs_folder_name(runbook) == "web-eu"
-    (home / "clusters/web/secrets").mkdir(parents=True)
-    (home / "clusters/web/secrets/token").touch()
-    assert runs_folder_name(runbook) == "web"
-    (home / "clusters/web-eu").mkdir()
-    assert runs_folder_name(runbook) == "web-eu"
-
-
-def test_a_runbook_does_not_take_over_the_secrets_of_a_similar_name(home: Path) -> None:
-    (home / "clusters/web/secrets").mkdir(parents=True)
-    (home / "clusters/web/secrets/token").touch()
-    for run, executed in (("first", "web.ipynb"), ("second", "41_web.eu.ipynb")):
-        (home / "runs/web" / run).mkdir(parents=True)
-        (home / "runs/web" / run / executed).touch()
-    names = [runs_folder_name(notebook(home / f"{stem}.ipynb", OPEN_BOOK)) for stem in ("web", "web.eu", "web.us")]
-    assert names == ["web", "web", "web-us"]
+@pytest.mark.parametrize(
+    ("stem", "released"),
+    [
+        ("web.eu", "web"),
+        ("41_web_eu", "web-eu"),
+        ("shop.tokens", "shop-notebook"),
+        ("quarterly_revenue_report_for_the_region_north", "quarterly-revenue-report-for-the"),
+    ],
+)
+def test_a_runbook_keeps_the_name_under_which_its_secrets_are_stored(home: Path, stem: str, released: str) -> None:
+    (home / "clusters/web-eu").mkdir(parents=True)
+    (home / "clusters/shop").mkdir()
+    (home / "clusters/shop/cluster.json").touch()
+    assert runs_folder_name(notebook(home / f"{stem}.ipynb", OPEN_BOOK)) == released
 
 
 @pytest.mark.parametrize(
