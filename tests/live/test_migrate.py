@@ -259,7 +259,7 @@ def test_the_advice_finishes_each_killed_stage(lab, empty, address, tmp_path, mo
         # The cluster stays read-only after the way back.
         interrupt_and_finish(lab, words, planned_points(lab, "migrate", values), stage, degraded=stage == "back")
 
-    with sources.mariadb("11.8", address, tmp_path / "source", *LOGGING) as source:
+    with sources.mariadb("11.8", address, tmp_path / "source", *LOGGING, "--gtid-domain-id=5") as source:
         prepared(source)
         with ordering(lab, source):
             interrupt("replicate")
