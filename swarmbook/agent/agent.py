@@ -206,7 +206,7 @@ class Agent:
         poll = self._election.poll(causal=causal)
         self.writer_tasks.scheduler_on = poll.scheduler_on
         progress = self.watchdog.progress
-        poll = replace(poll, holds_locks=progress.holds_locks)
+        poll = replace(poll, holds_locks=progress.holds_locks, lock_wait_s=self.watchdog.lock_wait_s)
         if poll.synced and progress.lags and not poll.is_writer:
             # Report the member like a donor, so that it keeps its existing clients and gets no new ones.
             return replace(poll, synced=False, donor=True, local_state="Donor/Desynced")

@@ -69,6 +69,7 @@ class Observation:
         row_is_current: The row was read with ``wsrep_sync_wait`` in the current view.
         following: The source cluster, if this cluster is a standby. A standby elects a writer but keeps it read-only.
         holds_locks: A session on the member holds locks that would block writes, as a dump does.
+        lock_wait_s: Seconds for which sessions have waited for the global read lock, including its request.
     """
 
     me: MemberId
@@ -81,6 +82,7 @@ class Observation:
     row_is_current: bool = False
     following: ReplicationSource | None = None
     holds_locks: bool = False
+    lock_wait_s: float = 0.0
 
     @property
     def serves(self) -> bool:
@@ -193,7 +195,9 @@ def _decide_as_writer(observation: Observation, row: ElectionRow, memory: Electi
         memory = replace(memory, locked_since=locked_since, unsynced_since=None)
         # A single member is the only place to take a backup.
         has_peers = len(observation.view) > 1
-        overdue = memory.stopping or (has_peers and now - locked_since >= MAX_READ_LOCK_S)
+        # Writes already wait while the lock is only requested.
+        blocked_s = max(now - locked_since, observation.lock_wait_s)
+        overdue = memory.stopping or (has_peers and blocked_s >= MAX_READ_LOCK_S)
         why = f"session {memory.read_lock_holders[0]} holds the global read lock"
         return Decision(Action.END_READ_LOCK if overdue else Action.NOTHING, None, why, memory)
     memory = replace(memory, locked_since=None)

@@ -27,6 +27,7 @@ _QUEUE_STATES = (_COMMIT_ORDER_STATE, "Freeing items", "Waiting to execute in is
 _COMMITTING = re.compile(r"commit|query end|binlog|certification|flow control|isolation| DDL|free space", re.I)
 #: A statement that waits for its first lock has no state that shows whether it reads or writes.
 _READ = re.compile(r"([\s(]|/\*[^!][^*]*\*/)*(SELECT|SHOW|WITH|LOCK|FLUSH|BACKUP)\b", re.I)
+_LOCK_REQUEST = re.compile(r"(\s|/\*[^!][^*]*\*/)*(FLUSH|BACKUP)\b", re.I)
 _LOCK_TABLES = re.compile(r"(\s|/\*[^!][^*]*\*/)*LOCK\b", re.I)
 
 
@@ -82,6 +83,15 @@ class Session:
     @property
     def holds_global_lock(self) -> bool:
         return self.holds_backup_stage or any(lock.startswith("MDL_BACKUP_FTWRL") for lock in self.locks)
+
+    @property
+    def waits_for_global_lock(self) -> bool:
+        """Whether this session waits for the global lock, or queues behind a request for it."""
+        return self.state == "Waiting for backup lock"
+
+    @property
+    def requests_global_lock(self) -> bool:
+        return self.holds_global_lock or bool(_LOCK_REQUEST.match(self.statement))
 
     @property
     def blocks_appliers(self) -> bool:
@@ -172,16 +182,12 @@ def parse_sessions(rows: Sequence[list[str]]) -> list[Session]:
 def global_lock_waiters(sessions: Sequence[Session]) -> list[Session]:
     """Return the sessions that wait for the global lock while nobody holds it.
 
-    The first of them requests the lock, and the others are writes that queue behind that request.
+    One of them requests the lock, and the others are writes that queue behind that request.
     """
     if any(session.holds_global_lock and not session.waits_for_lock for session in sessions):
         return []
-    waiters = []
-    for session in sessions:
-        queued = session.state == "Waiting for backup lock" or session.holds_global_lock
-        if queued and not session.is_applier:
-            waiters.append(session)
-    return waiters
+    others = (session for session in sessions if not session.is_applier)
+    return [session for session in others if session.waits_for_global_lock or session.holds_global_lock]
 
 
 def is_deadlocked(sessions: Sequence[Session]) -> bool:

@@ -74,6 +74,11 @@ class Watchdog:
         return replace(self._progress, disk_age_s=self.disk.age_s)
 
     @property
+    def lock_wait_s(self) -> float:
+        """Seconds for which sessions have waited for the global read lock, or behind a request for it."""
+        return self._durations.get("global lock", 0.0)
+
+    @property
     def _is_writer(self) -> bool:
         return self._published().writer_name == self._progress.name
 
@@ -182,7 +187,9 @@ class Watchdog:
         if len(waiters) < 2:
             return
         oldest_first = (row[0] for row in self._server.query(_OLDEST_STATEMENTS_QUERY))
-        requester = next((waiters[id] for id in oldest_first if id in waiters), None)
+        queue = [waiters[id] for id in oldest_first if id in waiters]
+        # A write that began just before the request can still queue behind it.
+        requester = min(queue, key=lambda session: not session.requests_global_lock, default=None)
         if requester is not None and requester.is_client:
             self._server.query(f"KILL QUERY {requester.id};")
             log(f"cancelled the request of {requester} for the global read lock, because it blocks all writes")
@@ -263,6 +270,7 @@ class Watchdog:
             "backlog": idle and (not answered or blocks_clients or status["local_recv_queue"] != "0"),
             "queue": idle and status["local_recv_queue"] != "0" and not changes_schema,
             "stall": idle and (blocks_clients or fails_writes or status["flow_control_requested"] == "true"),
+            "global lock": any(session.waits_for_global_lock for session in sessions),
             "blocked change": idle and bool(schema_change_blockers(sessions)),
             stalls.FULL_DISK: self.disk.full,
             stalls.HUNG_DISK: idle and self.disk.writing and not changes_schema,

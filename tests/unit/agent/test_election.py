@@ -306,6 +306,14 @@ def test_the_writer_ends_a_global_read_lock_instead_of_handing_over(seconds, cha
     assert decide(observed(A, A, synced=False, donor=True), memory, seconds).action is action
 
 
+@pytest.mark.parametrize(
+    ("waited_s", "action"), [(MAX_READ_LOCK_S - 1, Action.NOTHING), (MAX_READ_LOCK_S, Action.END_READ_LOCK)]
+)
+def test_the_wait_behind_a_request_counts_towards_the_limit_of_a_global_read_lock(waited_s, action):
+    locked = replace(observed(A, A, synced=False, donor=True), lock_wait_s=waited_s)
+    assert decide(locked, ElectionState(read_lock_holders=(17,)), 100).action is action
+
+
 def test_a_single_member_keeps_the_global_read_lock():
     memory = ElectionState(locked_since=0.0, read_lock_holders=(17,))
     assert decide(observed(A, A, synced=False, donor=True, view=(A,)), memory, 600).action is Action.NOTHING

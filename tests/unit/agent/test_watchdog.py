@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook.agent import watchdog
-from swarmbook.agent.stalls import HUNG_DISK, Progress
+from swarmbook.agent.stalls import HUNG_DISK, MAX_LOCK_REQUEST_S, Progress
 from swarmbook.agent.status import Status
 
 IDLE = {
@@ -71,3 +71,26 @@ def test_a_global_read_lock_blocks_an_idle_reader_only_if_the_writer_is_missing(
         monkeypatch, status={}, statement="NULL", lock="MDL_BACKUP_FTWRL2", writer="galera-sw2", peers=peers
     )
     assert progress.blocked is blocked
+
+
+def test_the_request_for_a_global_read_lock_is_cancelled_and_not_an_older_write(monkeypatch):
+    def waiting(id, user, statement):
+        return [id, user, "10.0.0.1:1", "app", "Query", "5", "Waiting for backup lock", statement]
+
+    sessions = [waiting("7", "app", "UPDATE t SET v = 1"), waiting("8", "root", "FLUSH TABLES WITH READ LOCK")]
+    kills = []
+
+    def query(first, *_, **__):
+        if first.startswith("KILL"):
+            kills.append(first)
+        return sessions if "PROCESSLIST" in first else list((IDLE | {"read_only": "0"}).items())
+
+    second = 0
+    monkeypatch.setattr(watchdog, "time", SimpleNamespace(monotonic=lambda: second))
+    monkeypatch.setattr(watchdog, "Client", lambda: SimpleNamespace(query=query))
+    member = watchdog.Watchdog("galera-sw1", lambda: Status(writer_name="galera-sw1"), list)
+    while second < MAX_LOCK_REQUEST_S:
+        second += 1
+        member._check()
+    assert kills == ["KILL QUERY 8;"]
+    assert member.lock_wait_s == second
