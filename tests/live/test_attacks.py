@@ -481,7 +481,7 @@ def test_rotation_revokes_old_credentials_without_downtime(lab: Lab, stolen: dic
         finished.set()
         watcher.join()
         intruder.join()
-    refusals[0].expect(3, "04: Consul, since 20")
+    refusals[0].expect(2, "directory-outdated")
     assert len(seen) > 20
     without = [target for target, found in enumerate(seen) if not found]
     assert not without, f"no member accepted a client in rounds {without} of {len(seen)}"
