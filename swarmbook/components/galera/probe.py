@@ -137,6 +137,7 @@ class Galera:
         left_out: Nodes that have a member but are excluded from this run.
         has_served: An earlier run saw this database serving.
         machines: The nodes' resources. Empty without automatic sizing.
+        updating: Nodes on which the swarm is replacing the member's container, as after an interrupted run.
     """
 
     members: Mapping[str, Member]
@@ -147,6 +148,12 @@ class Galera:
     left_out: tuple[str, ...] = field(default=())
     has_served: bool = False
     machines: Mapping[str, Machine] = field(default_factory=dict)
+    updating: frozenset[str] = frozenset()
+
+    @property
+    def about_to_restart(self) -> list[str]:
+        """The nodes whose members are Synced, but may still run in the container that the swarm is replacing."""
+        return [name for name, member in self.members.items() if member.synced and name in self.updating]
 
     @property
     def outside_cluster(self) -> frozenset[str]:

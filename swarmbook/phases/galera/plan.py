@@ -109,7 +109,8 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
                 changes.append(Change(name, Action.JOIN_CLUSTER))
             continue
         needs_update_to_start = is_outdated and (name in outside or has_exited)
-        if not member.synced and not needs_update_to_start and (name != first or serving):
+        is_starting = not member.synced and not needs_update_to_start and (name != first or serving)
+        if is_starting or name in observed.about_to_restart:
             changes.append(Change(name, Action.AWAIT_MEMBER))
         if is_outdated:
             changes.append(Change(name, Action.UPDATE_MEMBER))

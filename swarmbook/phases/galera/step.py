@@ -75,6 +75,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         client = book.engine(manager)
         with folded():
             specs = stack.spec_hashes(client, params.mariadb_cluster_name)
+            services = client.stack_services(params.mariadb_cluster_name)
         probes = {
             name: member_probe(params, name, image=name not in without_image, spec=specs.get(name, ""))
             for name in book.ready(params.members())
@@ -96,6 +97,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             machines=book.fleet.each(lambda host: host.ask(machine_probe(params)), probes)
             if params.mariadb_sizing == "auto"
             else {},
+            updating=frozenset(name for name, service in services.items() if service.update == "updating"),
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:
@@ -146,6 +148,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             for change in todo.take(Action.REUNITE):
                 operations.wait_for_resume(change.seconds)
             if not together:
+                operations.wait_until_synced(seen.about_to_restart, updating=True)
                 operations.join(joining)
                 operations.wait_until_synced(awaited)
             operations.update([c.host for c in todo.take(Action.UPDATE_MEMBER)])

@@ -430,6 +430,7 @@ def test_galera_plans_match_their_cases(file: Path) -> None:
             deployed,
             left_out=tuple(observed.get("left_out", ())),
             has_served=observed.get("has_served", False),
+            updating=frozenset(observed.get("updating", ())),
         )
         return partial(galera.bootstrap.plan, galera_stack, galera_state)
 
