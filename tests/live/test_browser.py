@@ -38,7 +38,23 @@ SIGNS_OF_LIFE = ROOT / "test-results" / "signs-of-life.jsonl"
 
 
 #: The tags that every HTML sanitizer allows.
-SAFE_TAGS = {"p", "table", "thead", "tbody", "tr", "th", "td", "details", "summary", "pre", "img", "b", "i", "span"}
+SAFE_TAGS = {
+    "p",
+    "table",
+    "thead",
+    "tbody",
+    "tr",
+    "th",
+    "td",
+    "details",
+    "summary",
+    "pre",
+    "img",
+    "b",
+    "i",
+    "span",
+    "abbr",
+}
 
 
 @pytest.fixture(scope="module")
