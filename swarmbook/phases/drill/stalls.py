@@ -92,10 +92,11 @@ def block_handover(lab: DrillLab) -> list[str]:
 
 
 def lock_writer(lab: DrillLab) -> list[str]:
-    """Take the global read lock on the writer."""
+    """Request the global read lock on the writer. It holds up writes even if it is never granted."""
     lab.sql_in_background(lab.writer, f"FLUSH TABLES WITH READ LOCK; DO SLEEP({_FAULT_DURATION_S})")
+    lab.wait_for_rows(lab.writer, f"{_SESSION_IDS_QUERY} STATE = 'Waiting for backup lock' AND TIME > 1")
     lab.sleep(_FAULT_DURATION_S)
-    return [lab.writer]
+    return []
 
 
 def create_view_with_root_definer(lab: DrillLab) -> list[str]:
