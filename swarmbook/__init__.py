@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from swarmbook.params import load_params
     from swarmbook.ssh.commands import sh
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 __all__ = [
     "Book", "Change", "Check", "Secret", "Step", "SwarmbookError", "consul", "ensure", "ensure_file", "galera",
