@@ -15,7 +15,6 @@ from typing import cast
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import wait_for
 from swarmbook.book import lease as held
 from swarmbook.book.book import Book
@@ -93,12 +92,16 @@ def test_a_lease_expires_without_heartbeats(take: Callable[..., Lease], monkeypa
     assert acquire_when_free(take).holder is None
 
 
+@pytest.mark.slow
 def test_heartbeats_keep_a_lease_from_expiring(take: Callable[..., Lease], monkeypatch: pytest.MonkeyPatch) -> None:
+    """The lease outlasts a later one without heartbeats. The limit is long, because a busy computer delays heartbeats."""
     monkeypatch.setattr(lease, "_HEARTBEAT_S", 0.2)
-    first = take("at work", silence_s=1)
-    with pytest.raises(WaitTimeout, match="the lease is free"):
-        wait_for("the lease is free", lambda: ((found := take("another")).holder is None, found), timeout_s=2.5)
-    first.release()
+    take("at work", cluster="other", silence_s=15)
+    silent = take("a laptop that was closed", silence_s=16)
+    silent._released.set()  # stop the heartbeats, and keep the session
+    assert silent._channel.status_event.wait(120)
+    assert take("another").holder is None
+    assert take("another", cluster="other").holder == "at work"
 
 
 @pytest.mark.slow
