@@ -196,6 +196,8 @@ class Task:
         container: The container's ID; empty until it exists.
         pid: The container's main process ID on the node; 0 until it exists.
         addresses: Its address on each network, by network name.
+        service: The ID of its service.
+        stopping: Whether it still runs, although the swarm has asked it to stop.
     """
 
     id: str
@@ -205,12 +207,15 @@ class Task:
     container: str = ""
     pid: int = 0
     addresses: Mapping[str, str] = field(default_factory=dict)
+    service: str = ""
+    stopping: bool = False
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Task:
         """Parse a task from the engine's API."""
         status = entry["Status"]
         node = str(entry.get("NodeID") or "")
+        service = str(entry.get("ServiceID") or "")
         container_status = status.get("ContainerStatus") or {}
         container = str(container_status.get("ContainerID") or "")
         return cls(
@@ -225,6 +230,8 @@ class Task:
                 for attachment in entry.get("NetworksAttachments") or ()
                 if attachment.get("Addresses")
             },
+            service=node_id(service) if service else "",
+            stopping=status["State"] == "running" and entry.get("DesiredState") == "shutdown",
         )
 
 

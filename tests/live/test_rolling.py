@@ -68,6 +68,38 @@ def test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it(lab: Lab)
     lab.book("status").expect(0)
 
 
+def update_state(lab: Lab, node: str) -> str:
+    template = "{{with .UpdateStatus}}{{.State}}{{end}}"
+    return lab.machine("r1").sh(f"docker service inspect -f '{template}' galera_{node}").strip()
+
+
+def test_an_update_succeeds_if_the_first_new_container_fails(lab: Lab) -> None:
+    lab.ensure_built()
+    old = members(lab)["r2"]
+    run = lab.start("run", "--only", "07", mariadb_settings=["innodb_io_capacity=444"])
+    kill_new = f"docker ps -q --filter {MEMBER}r2 | grep -v {old} | xargs -r docker kill"
+    run.until(lambda: lab.machine("r2").sh(kill_new).strip())
+    until(lambda: update_state(lab, "r2") == "paused")
+    run.wait().expect(0)
+    assert [ask(lab, node, "SELECT @@innodb_io_capacity") for node in NODES] == [[(444,)]] * 3
+    lab.book("run", "--only", "07").expect(0)
+
+
+def test_a_run_waits_for_a_member_whose_old_container_is_still_stopping(lab: Lab) -> None:
+    lab.ensure_built()
+    r1 = lab.machine("r1")
+    r1.sh("docker service update -q --stop-signal SIGWINCH --stop-grace-period 45s galera_r3")
+    until(lambda: update_state(lab, "r3") == "completed")
+    old = members(lab)["r3"]
+    r1.sh("docker service update -d --stop-signal SIGTERM --stop-grace-period 180s galera_r3")
+    until(lambda: update_state(lab, "r3") == "updating")
+    assert members(lab)["r3"] == old, "the old container must ignore its stop signal"
+    assert ask(lab, "r3", "SHOW STATUS LIKE 'wsrep_local_state_comment'")[0][1] == "Synced"
+    lab.book("run", "--only", "07").expect(0)
+    assert members(lab)["r3"] not in ("", old)
+    assert ask(lab, "r3", "SHOW STATUS LIKE 'wsrep_local_state_comment'")[0][1] == "Synced"
+
+
 def test_roll_engines_restarts_every_engine(lab: Lab) -> None:
     lab.ensure_built()
     before = start_times(lab, "docker.service")

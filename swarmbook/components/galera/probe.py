@@ -137,7 +137,7 @@ class Galera:
         left_out: Nodes that have a member but are excluded from this run.
         has_served: An earlier run saw this database serving.
         machines: The nodes' resources. Empty without automatic sizing.
-        updating: Nodes on which the swarm is replacing the member's container, as after an interrupted run.
+        updating: Nodes on which an update has yet to stop the member's old container, as after an interrupted run.
     """
 
     members: Mapping[str, Member]

@@ -15,7 +15,7 @@ from swarmbook.components.galera.exit_log import exit_reason
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.probe import Member, member_probe
 from swarmbook.components.galera.transfers import TransferProgress
-from swarmbook.components.swarm.updates import Updates
+from swarmbook.components.swarm.updates import Updates, stopping_services
 from swarmbook.docker.api import Engine
 from swarmbook.params import Params
 from swarmbook.ssh.probe import understood
@@ -111,9 +111,7 @@ class SyncWait:
     def _poll(self) -> tuple[bool, str]:
         book = self._book
         cluster = self._params.mariadb_cluster_name
-        rolling: Mapping[str, str] = {}
-        if self._updates is not None:
-            rolling = self._updates.unfinished(self._engine.stack_services(cluster), self._names)
+        rolling = self._unfinished_updates()
         failures = _failed_containers(self._engine, cluster)
         must_probe = failures != self._failed_containers or time.monotonic() > self._next_probe
         self._failed_containers = failures
@@ -138,6 +136,19 @@ class SyncWait:
             for name in pending
         ]
         return not pending, f"{'; '.join(details)} after {time.monotonic() - self._started:.0f} s"
+
+    def _unfinished_updates(self) -> Mapping[str, str]:
+        """Return the state of each update whose old container may still respond, by node."""
+        if self._updates is None:
+            return {}
+        cluster = self._params.mariadb_cluster_name
+        services = self._engine.stack_services(cluster)
+        states = self._updates.unfinished(services, self._names)
+        # One failed start pauses an update for good, although the swarm goes on to start another new container.
+        paused = {name for name, state in states.items() if state in ("paused", "rollback_paused")}
+        if paused:
+            paused -= stopping_services(services, self._engine.tasks(cluster))
+        return {name: state for name, state in states.items() if name not in paused}
 
     def _probe_members(self) -> Mapping[str, Member]:
         """Probe the members, and raise an error if one has failed too often."""

@@ -20,6 +20,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.text import format_hosts
 from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine
+from swarmbook.docker.types import Service
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.command import Excerpt
@@ -134,7 +135,11 @@ def spec_hashes(engine: Engine, stack: str) -> dict[str, str]:
 
     The hash of a service that was scaled to zero is empty, so that the service is deployed again.
     """
-    services = engine.stack_services(stack)
+    return hashes_of(engine.stack_services(stack))
+
+
+def hashes_of(services: Mapping[str, Service]) -> dict[str, str]:
+    """Return the definition hashes of services that are already listed. See :func:`spec_hashes`."""
     return {name: "" if service.stopped else service.labels.get(SPEC_LABEL, "") for name, service in services.items()}
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Mapping
 
-from swarmbook.docker.types import Service
+from swarmbook.docker.types import Service, Task
 
 #: Seconds to wait for an update to start. The swarm clears the previous update's status when a new update is requested,
 #: and starts the new update shortly afterwards, or much later on a busy machine. An update never starts if it replaces
@@ -31,3 +31,9 @@ class Updates:
         if service.update:
             return service.update in ("completed", "rollback_completed")
         return not service.replaces_containers or time.monotonic() - self._requested_at > _START_TIMEOUT_S
+
+
+def stopping_services(services: Mapping[str, Service], tasks: Iterable[Task]) -> frozenset[str]:
+    """Return the names of the services in which an old container is still running."""
+    ids = {task.service for task in tasks if task.stopping}
+    return frozenset(name for name, service in services.items() if service.id in ids)

@@ -31,6 +31,7 @@ from swarmbook.components.galera.states import show_state_timeline
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.updates import stopping_services
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.phases import PhaseId
@@ -74,8 +75,10 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         without_image = nodes_without_image(engines, image_of(book, "galera"))
         client = book.engine(manager)
         with folded():
-            specs = stack.spec_hashes(client, params.mariadb_cluster_name)
             services = client.stack_services(params.mariadb_cluster_name)
+            updating = {name: service for name, service in services.items() if service.update == "updating"}
+            tasks = client.tasks(params.mariadb_cluster_name) if updating else []
+        specs = stack.hashes_of(services)
         probes = {
             name: member_probe(params, name, image=name not in without_image, spec=specs.get(name, ""))
             for name in book.ready(params.members())
@@ -97,7 +100,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             machines=book.fleet.each(lambda host: host.ask(machine_probe(params)), probes)
             if params.mariadb_sizing == "auto"
             else {},
-            updating=frozenset(name for name, service in services.items() if service.update == "updating"),
+            updating=stopping_services(updating, tasks),
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:

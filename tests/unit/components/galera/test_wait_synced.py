@@ -14,6 +14,7 @@ from swarmbook.components.galera import wait_synced
 from swarmbook.components.galera.probe import Member, Wsrep
 from swarmbook.components.galera.wait_synced import SyncWait
 from swarmbook.docker.api import Task
+from swarmbook.docker.types import Service
 from swarmbook.testing.errors import raises
 
 SYNCED = Member(running=True, healthy=True, wsrep=Wsrep("Synced", "Primary", ready=True))
@@ -26,6 +27,7 @@ class FakeCluster:
         self.passing: list[str] | None = []
         self.failed: frozenset[str] = frozenset()
         self.members: Mapping[str, Member] = {"sw1": SYNCED, "sw2": SYNCED}
+        self.update, self.stopping = "", False
         self.probed: list[str] = []
         self.samples: list[tuple[float, str, str]] = []
         self.name, self.phase = "sw1", "07"
@@ -34,7 +36,11 @@ class FakeCluster:
         return self
 
     def tasks(self, stack: str) -> list[Task]:
-        return [Task("running", "n1", "running"), *(Task(id, "n1", "failed") for id in self.failed)]
+        running = Task("running", "n1", "running", service="s1", stopping=self.stopping)
+        return [running, *(Task(id, "n1", "failed") for id in self.failed)]
+
+    def stack_services(self, stack: str) -> dict[str, Service]:
+        return {"sw1": Service("s1", "galera_sw1", {}, self.update)}
 
     def get(self, path: str) -> Any:
         assert path == "health/service/galera"
@@ -59,10 +65,10 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> FakeCluster:
     return fake
 
 
-def sync_wait(cluster: FakeCluster, founder: str = "") -> SyncWait:
+def sync_wait(cluster: FakeCluster, founder: str = "", updating: bool = False) -> SyncWait:
     params = SimpleNamespace(mariadb_cluster_name="galera", wait_timeout=1)
     before = {"sw1": Member(), "sw2": Member()}
-    return SyncWait(cluster, params, "sw1", before, ["sw1", "sw2"], founder=founder)  # type: ignore[arg-type]
+    return SyncWait(cluster, params, "sw1", before, ["sw1", "sw2"], founder=founder, updating=updating)  # type: ignore[arg-type]
 
 
 def test_members_are_probed_once_consul_reports_all_as_passing(cluster: FakeCluster) -> None:
@@ -79,6 +85,21 @@ def test_members_are_probed_once_consul_reports_all_as_passing(cluster: FakeClus
 def test_members_are_probed_if_consul_does_not_respond(cluster: FakeCluster) -> None:
     cluster.passing = None
     assert sync_wait(cluster)._poll()[0]
+
+
+@pytest.mark.parametrize(
+    ("update", "stopping", "done"),
+    [
+        ("updating", True, False),
+        ("completed", False, True),
+        ("paused", True, False),
+        ("paused", False, True),
+        ("rollback_paused", False, True),
+    ],
+)
+def test_a_paused_update_is_over_once_the_old_container_has_stopped(cluster, update, stopping, done):
+    cluster.passing, cluster.update, cluster.stopping = ["sw1", "sw2"], update, stopping
+    assert sync_wait(cluster, updating=True)._poll()[0] is done
 
 
 def test_a_failed_bootstrap_is_detected_once_swarm_reports_a_failed_task(cluster: FakeCluster) -> None:

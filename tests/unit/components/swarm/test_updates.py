@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from swarmbook.components.swarm import updates
-from swarmbook.components.swarm.updates import Updates
-from swarmbook.docker.types import Service
+from swarmbook.components.swarm.updates import Updates, stopping_services
+from swarmbook.docker.types import Service, Task
 
 ID = "a" * 25
 OLD, NEW = {"ContainerSpec": {"Image": "old"}}, {"ContainerSpec": {"Image": "new"}}
@@ -40,3 +40,17 @@ def test_an_update_that_never_starts_is_ignored_after_a_timeout(monkeypatch: pyt
     tracker = Updates()
     monkeypatch.setattr(updates, "_START_TIMEOUT_S", -1)
     assert tracker.unfinished({"sw1": service(None, {"TaskTemplate": OLD})}, ["sw1"]) == {}
+
+
+@pytest.mark.parametrize(
+    ("owner", "state", "desired", "stopping"),
+    [
+        (ID, "running", "shutdown", {"sw1"}),
+        (ID, "running", "running", set()),
+        (ID, "shutdown", "shutdown", set()),
+        ("b" * 25, "running", "shutdown", set()),
+    ],
+)
+def test_a_service_is_stopping_while_its_old_container_runs(owner, state, desired, stopping):
+    task = Task.from_json({"ID": "t" * 25, "ServiceID": owner, "Status": {"State": state}, "DesiredState": desired})
+    assert stopping_services({"sw1": service("updating", None)}, [task]) == stopping
