@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import re
 import subprocess
@@ -111,6 +112,18 @@ def prepare() -> None:
 def has_data() -> bool:
     """Tell whether the datadir has any content."""
     return any(name != "lost+found" for name in os.listdir(DATA))
+
+
+def is_in_use() -> bool:
+    """Tell whether a server has the datadir open. MariaDB locks Aria's control file until it has shut down."""
+    try:
+        with as_mysql(), (DATA / "aria_log_control").open("rb") as file:
+            fcntl.lockf(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    except FileNotFoundError:
+        pass
+    return False
 
 
 def saved_state() -> Position:

@@ -88,6 +88,7 @@ class Supervisor:
         """Supervise the server until the container has to exit. This method ends only by raising an exception."""
         settings = self._settings
         processes = self._processes
+        self._wait_for_previous_server()
         create = bootstrap.is_requested(settings)
         if create and (running := [peer.name for peer in self._peers() if peer.state is not State.UNKNOWN]):
             raise StartFailed(
@@ -117,6 +118,17 @@ class Supervisor:
             if _disk_is_full() and any(peer.state is State.PRIMARY for peer in self._peers()):
                 datadir.force_full_state_transfer()
             raise
+
+    def _wait_for_previous_server(self) -> None:
+        """Wait until no other server uses the data. An update waits only a minute for the old container to stop."""
+        if not datadir.is_in_use():
+            return
+        log("waiting for the previous server to shut down")
+        deadline = time.monotonic() + self._settings.timeout_s
+        while datadir.is_in_use():
+            if time.monotonic() > deadline:
+                raise StartFailed("another server uses this member's data. To find it, run on this node: docker ps")
+            self._processes.sleep(0.5)
 
     def _supervise(self) -> None:
         while True:

@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -312,3 +313,19 @@ def test_a_non_primary_server_is_restarted_only_if_its_ist_makes_no_progress(
     member.write(data(9))
     member.boot(serving(), rounds=60)
     assert ("server" in member.killed) is restarted
+
+
+def test_the_data_is_left_alone_until_the_previous_server_has_stopped(member):
+    member.write({**data(5), "data/aria_log_control": "", "data/sst_in_progress": ""})
+    hold = (
+        "import fcntl, sys; file = open(sys.argv[1], 'w'); fcntl.lockf(file, fcntl.LOCK_EX); print(flush=True); input()"
+    )
+    command = [sys.executable, "-c", hold, datadir.DATA / "aria_log_control"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as previous:
+        assert previous.stdout.readline()
+        with pytest.raises(FileNotFoundError, match=supervisor.REPORT_FILE.name):
+            member.boot(rounds=3)
+        assert (datadir.DATA / "sst_in_progress").exists()
+        previous.communicate(b"\n")
+    member.boot()
+    assert not (datadir.DATA / "sst_in_progress").exists()
