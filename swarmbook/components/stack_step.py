@@ -15,6 +15,7 @@ from swarmbook.components.images.delivery import ensure_images, image_materials,
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, plan_labels
+from swarmbook.components.swarm.updates import paused_services, plan_resumption
 from swarmbook.images.pins import recipe_of
 from swarmbook.model.change import WAITS, Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -32,6 +33,7 @@ class StackState:
         secrets: The names of the swarm's secrets.
         specs: The definition hash of each deployed service.
         labelled_nodes: The nodes whose label allows the services to start there.
+        paused: The services whose update is paused.
     """
 
     missing_images: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -39,6 +41,7 @@ class StackState:
     secrets: frozenset[str] = frozenset()
     specs: Mapping[str, str] = field(default_factory=dict)
     labelled_nodes: frozenset[str] = frozenset()
+    paused: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -102,12 +105,14 @@ class StackStep(Step[State, Desired]):
         engine = book.engine(require_swarm(book))
         name = self.stack_name(book.params)
         tags = self._tags(book)
+        services = engine.stack_services(name)
         return replace(
             self.observe_services(book),
             missing_images=missing_images(book.engines(tags), tags),
             configs=engine.configs(),
             secrets=engine.secrets(),
-            specs=stack.spec_hashes(engine, name),
+            specs=stack.hashes_of(services),
+            paused=paused_services(services),
             labelled_nodes=labelled_nodes(engine, name),
         )
 
@@ -127,7 +132,7 @@ class StackStep(Step[State, Desired]):
             for service, spec in wanted.specs.items()
             if seen.specs.get(service) != spec
         ]
-        changes = changes or self.plan_waits(wanted, seen)
+        changes = changes or self.plan_waits(wanted, seen) or plan_resumption(name, seen.paused & wanted.specs.keys())
         if obsolete := self.obsolete_secrets(wanted, seen):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, names=obsolete))
         return changes

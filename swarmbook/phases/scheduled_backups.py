@@ -228,7 +228,8 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         logs = f"swarmbook ssh {params.nodes[0]} docker service logs --tail 20 {name}_{params.members()[-1]}"
 
         def started() -> tuple[bool, str]:
-            updating = [node for node, service in engine.stack_services(name).items() if service.update == "updating"]
+            services = engine.stack_services(name)
+            updating = [node for node in params.members() if node in services and services[node].update == "updating"]
             errors = [f"{node}: {report.error}" for node, report in _reports(book).items() if report.error]
             return not updating and not errors, "; ".join(errors) or f"updating: {', '.join(updating)}"
 

@@ -68,9 +68,9 @@ def test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it(lab: Lab)
     lab.book("status").expect(0)
 
 
-def update_state(lab: Lab, node: str) -> str:
+def update_state(lab: Lab, service: str) -> str:
     template = "{{with .UpdateStatus}}{{.State}}{{end}}"
-    return lab.machine("r1").sh(f"docker service inspect -f '{template}' galera_{node}").strip()
+    return lab.machine("r1").sh(f"docker service inspect -f '{template}' {service}").strip()
 
 
 def test_an_update_succeeds_if_the_first_new_container_fails(lab: Lab) -> None:
@@ -79,25 +79,49 @@ def test_an_update_succeeds_if_the_first_new_container_fails(lab: Lab) -> None:
     run = lab.start("run", "--only", "07", mariadb_settings=["innodb_io_capacity=444"])
     kill_new = f"docker ps -q --filter {MEMBER}r2 | grep -v {old} | xargs -r docker kill"
     run.until(lambda: lab.machine("r2").sh(kill_new).strip())
-    until(lambda: update_state(lab, "r2") == "paused")
+    until(lambda: update_state(lab, "galera_r2") == "paused")
     run.wait().expect(0)
     assert [ask(lab, node, "SELECT @@innodb_io_capacity") for node in NODES] == [[(444,)]] * 3
     lab.book("run", "--only", "07").expect(0)
 
 
 def test_a_run_waits_for_a_member_whose_old_container_is_still_stopping(lab: Lab) -> None:
+    """After a minute, the swarm starts the new container beside the old one. It must leave the data alone."""
     lab.ensure_built()
     r1 = lab.machine("r1")
-    r1.sh("docker service update -q --stop-signal SIGWINCH --stop-grace-period 45s galera_r3")
-    until(lambda: update_state(lab, "r3") == "completed")
+    r1.sh("docker service update -q --stop-signal SIGWINCH --stop-grace-period 85s galera_r3")
+    until(lambda: update_state(lab, "galera_r3") == "completed")
     old = members(lab)["r3"]
     r1.sh("docker service update -d --stop-signal SIGTERM --stop-grace-period 180s galera_r3")
-    until(lambda: update_state(lab, "r3") == "updating")
+    until(lambda: update_state(lab, "galera_r3") == "updating")
     assert members(lab)["r3"] == old, "the old container must ignore its stop signal"
     assert ask(lab, "r3", "SHOW STATUS LIKE 'wsrep_local_state_comment'")[0][1] == "Synced"
-    lab.book("run", "--only", "07").expect(0)
-    assert members(lab)["r3"] not in ("", old)
+    run = lab.start("run", "--only", "07")
+    run.until(lambda: len(members(lab)["r3"].split()) == 2, pause=1)
+    run.wait().expect(0)
+    assert old not in members(lab)["r3"]
+    assert "forked-" not in lab.machine("r3").sh(f"docker exec {members(lab)['r3']} ls /var/lib/galera")
     assert ask(lab, "r3", "SHOW STATUS LIKE 'wsrep_local_state_comment'")[0][1] == "Synced"
+
+
+@pytest.mark.parametrize(("service", "phase"), [("consul_server", "04"), ("galera-endpoint_reader", "20")])
+def test_a_run_finishes_an_update_that_a_failed_container_paused(lab: Lab, service: str, phase: str) -> None:
+    lab.ensure_built()
+    r1 = lab.machine("r1")
+
+    def containers() -> dict[str, str]:
+        command = f"docker ps -q --filter label=com.docker.swarm.service.name={service} --filter health=healthy"
+        return {found: node for node in NODES for found in lab.machine(node).sh(command).split()}
+
+    old = containers().keys()
+    r1.sh(f"docker service update -d --force --update-monitor 120s --update-delay 60s {service}")
+    (first,) = until(lambda: containers().keys() - old)
+    lab.machine(containers()[first]).sh(f"docker kill {first}")
+    until(lambda: update_state(lab, service) == "paused" and len(containers()) == 3)
+    assert len(containers().keys() & old) == 2
+    lab.book("run", "--only", phase).expect(0)
+    assert len(containers().keys() - old) == 3
+    assert update_state(lab, service) == "completed"
 
 
 def test_roll_engines_restarts_every_engine(lab: Lab) -> None:

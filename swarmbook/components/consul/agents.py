@@ -98,9 +98,9 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
     )
 
 
-def wait_for_updates(book: Book, manager: str, services: Sequence[str]) -> None:
+def wait_for_updates(book: Book, manager: str, services: Sequence[str], *, resumed: bool = False) -> None:
     """Wait for the rolling update of the agents' services, which are given by their full names."""
-    updates = Updates()
+    updates = Updates(resumed=resumed)
 
     def updated() -> tuple[bool, str]:
         deployed = {service.name: service for service in book.engine(manager).stack_services(STACK).values()}

@@ -111,7 +111,10 @@ class SyncWait:
     def _poll(self) -> tuple[bool, str]:
         book = self._book
         cluster = self._params.mariadb_cluster_name
-        rolling = self._unfinished_updates()
+        try:
+            rolling = self._unfinished_updates()
+        except WorldError as error:  # This is not a failure of the member, which the caller would roll back.
+            return False, f"cannot check the update: {error.what}"
         failures = _failed_containers(self._engine, cluster)
         must_probe = failures != self._failed_containers or time.monotonic() > self._next_probe
         self._failed_containers = failures

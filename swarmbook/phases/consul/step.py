@@ -55,6 +55,7 @@ from swarmbook.components.current_secrets import record_installed_secrets
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.updates import paused_services, plan_resumption
 from swarmbook.docker.api import Engine
 from swarmbook.images import has_verified_image
 from swarmbook.images.labels import CONSUL_FALLBACK, CONSUL_VERSION
@@ -92,6 +93,7 @@ class ConsulState:
         fallback_reason: Why the image has Debian's Consul, unless that was requested.
         swarm_nodes: The names of all nodes in the swarm, including those that the run skips.
         api_server: A running server, preferably one that knows the leader; empty if none runs.
+        paused: The services whose update is paused.
     """
 
     nodes: Mapping[str, NodeState]
@@ -107,6 +109,7 @@ class ConsulState:
     fallback_reason: str = ""
     swarm_nodes: frozenset[str] = frozenset()
     api_server: str = ""
+    paused: frozenset[str] = frozenset()
 
 
 class DeployConsul(Step[ConsulState, DesiredConsul]):
@@ -152,9 +155,11 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             )
             keys = gossip.known_keys(consul)
         engine_with_image = next((engine for name, engine in engines.items() if name not in without_image), None)
+        services = engines[manager].stack_services(STACK)
         return ConsulState(
             nodes=nodes,
-            specs=stack.spec_hashes(engines[manager], STACK),
+            specs=stack.hashes_of(services),
+            paused=paused_services(services),
             secrets=engines[manager].secrets(),
             leader=leader,
             token_accepted=accepted,
@@ -219,6 +224,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
         changes += plan_revocations(_departed_nodes(wanted, seen, seen.token_fingerprints))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, names=old))
+        changes = changes or plan_resumption(STACK, seen.paused & wanted.document["services"].keys())
         return changes + plan_ca_replacements(wanted.rotating_cas)
 
     def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:
@@ -255,9 +261,12 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
                 book.fleet[manager].run(lines(sh("set -e"), *map(_label_command, labels)))
             deployed = [change.service for change in todo.take(Action.DEPLOY)]
             if deployed:
+                resumed = any(change in changes for change in plan_resumption(STACK, seen.paused))
+                if resumed:
+                    wait_for_agents(book, {name: api(book, name) for name in servers})
                 stack.deploy(book, manager, STACK, wanted.document, essentials=essential_settings)
                 changed = [name for name in deployed if name.removeprefix(f"{STACK}_") in seen.specs]
-                wait_for_updates(book, manager, changed)
+                wait_for_updates(book, manager, changed, resumed=resumed)
             api_server = bootstrap_acl(book, api_server)
             if not seen.leader:
                 _create_tokens(book, wanted, api_server, tokens)

@@ -76,7 +76,11 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         client = book.engine(manager)
         with folded():
             services = client.stack_services(params.mariadb_cluster_name)
-            updating = {name: service for name, service in services.items() if service.update == "updating"}
+            updating = {
+                name: service
+                for name, service in services.items()
+                if service.update in ("updating", "rollback_started")
+            }
             tasks = client.tasks(params.mariadb_cluster_name) if updating else []
         specs = stack.hashes_of(services)
         probes = {

@@ -40,6 +40,8 @@ class FakeCluster:
         return [running, *(Task(id, "n1", "failed") for id in self.failed)]
 
     def stack_services(self, stack: str) -> dict[str, Service]:
+        if self.update is None:
+            raise WorldError("the swarm does not have a leader")
         return {"sw1": Service("s1", "galera_sw1", {}, self.update)}
 
     def get(self, path: str) -> Any:
@@ -91,13 +93,14 @@ def test_members_are_probed_if_consul_does_not_respond(cluster: FakeCluster) -> 
     ("update", "stopping", "done"),
     [
         ("updating", True, False),
+        (None, False, False),
         ("completed", False, True),
         ("paused", True, False),
         ("paused", False, True),
         ("rollback_paused", False, True),
     ],
 )
-def test_a_paused_update_is_over_once_the_old_container_has_stopped(cluster, update, stopping, done):
+def test_an_update_is_over_only_once_the_old_container_has_stopped(cluster, update, stopping, done):
     cluster.passing, cluster.update, cluster.stopping = ["sw1", "sw2"], update, stopping
     assert sync_wait(cluster, updating=True)._poll()[0] is done
 
