@@ -12,8 +12,9 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import nbformat
@@ -40,6 +41,11 @@ def run(path: Path, out: Path | None, **kwargs: Any) -> Any:
 
 def errors(nb: Any, index: int) -> list[str]:
     return [o.ename for o in nb.cells[index].outputs if o.output_type == "error"]
+
+
+def expire_cell_timeout_when(condition: Callable[[], bool], monkeypatch: pytest.MonkeyPatch) -> None:
+    """Freeze the engine's clock, and advance it by an hour once the condition holds."""
+    monkeypatch.setattr(execution, "time", SimpleNamespace(monotonic=lambda: 3600.0 if condition() else 0.0))
 
 
 @pytest.mark.slow
@@ -78,8 +84,16 @@ def test_a_finished_notebook_has_jupyters_layout(book, tmp_path, source):
     ],
 )
 def test_cells_after_a_failure_are_marked_not_run(
-    book: Any, tmp_path: Path, cell: str, status: str, ename: str, kwargs: dict[str, Any]
+    book: Any,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    cell: str,
+    status: str,
+    ename: str,
+    kwargs: dict[str, Any],
 ) -> None:
+    if status == "timeout":
+        expire_cell_timeout_when(lambda: book.trace.exists() and 2 in book.seen("begin", "a"), monkeypatch)
     out = tmp_path / "out.ipynb"
     path = book.notebook("a", "# A", "1", cell, "# between", "2", "# end")
     with pytest.raises(PapermillExecutionError) as caught:
@@ -133,14 +147,25 @@ def test_the_watchdog_does_not_abort_a_slow_cell(book: Any, tmp_path: Path, monk
     monkeypatch.setattr(watchdog, "PING_INTERVAL_S", 0.2)
     monkeypatch.setattr(watchdog, "GRACE_S", 0.2)
     out = tmp_path / "out.ipynb"
-    run(book.notebook("a", "import time; time.sleep(4)", "2"), out)
+    slept = tmp_path / "slept"
+
+    class Listener:
+        def cell_waiting(self, cell: Any, index: int, seconds: float) -> None:
+            # After the sleep, the kernel really is idle, and a busy computer may be slow to read the reply.
+            if slept.exists():
+                monkeypatch.setattr(watchdog, "GRACE_S", 60.0)
+
+    run(book.notebook("a", f"import os, time; time.sleep(4); os.mkdir({str(slept)!r})", "2"), out, listener=Listener())
     assert book.statuses(out, "a") == ["completed", "completed"]
 
 
 @pytest.mark.slow
-def test_a_timed_out_cell_runs_its_finally_block(book: Any, tmp_path: Path) -> None:
+def test_a_timed_out_cell_runs_its_finally_block(book: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     out = tmp_path / "out.ipynb"
-    path = book.notebook("a", "import time\ntry:\n    time.sleep(30)\nfinally:\n    print('fixed')")
+    entered = tmp_path / "entered"
+    expire_cell_timeout_when(entered.exists, monkeypatch)
+    cell = f"import os, time\ntry:\n    os.mkdir({str(entered)!r})\n    time.sleep(30)\nfinally:\n    print('fixed')"
+    path = book.notebook("a", cell)
     with pytest.raises(PapermillExecutionError):
         run(path, out, timeout=3)
     nb = nbformat.read(out, as_version=4)
@@ -276,6 +301,7 @@ def test_a_running_notebook_is_autosaved_even_if_its_listener_raises_errors(
     monkeypatch.setattr(execution, "AUTOSAVE_S", 0.0)
     monkeypatch.setattr(execution, "_TICK_S", 0.05)
     out, seen, events = tmp_path / "out.ipynb", [], []
+    release = tmp_path / "release"
 
     class Broken:
         def cell_started(self, cell: Any, index: int, total: int) -> None:
@@ -285,13 +311,16 @@ def test_a_running_notebook_is_autosaved_even_if_its_listener_raises_errors(
         def cell_waiting(self, cell: Any, index: int, seconds: float) -> None:
             nb = nbformat.read(out, as_version=4)
             seen.append((nb.cells[1].metadata.papermill.status, "".join(o.text for o in nb.cells[1].outputs)))
+            if ("running", "early\n") in seen or seconds > 60:
+                release.touch()
             raise ValueError
 
         def cell_finished(self, cell: Any, index: int, total: int, status: str, seconds: float) -> None:
             events.append((status, index, total))
             raise ValueError
 
-    run(book.notebook("a", "# A", "import time\nprint('early', flush=True)\ntime.sleep(0.8)"), out, listener=Broken())
+    cell = f"import os, time\nprint('early', flush=True)\nwhile not os.path.exists({str(release)!r}): time.sleep(0.02)"
+    run(book.notebook("a", "# A", cell), out, listener=Broken(), timeout=120)
     assert ("running", "early\n") in seen
     assert events == [("started", 1, 2), ("completed", 1, 2)]
     assert book.statuses(out, "a") == ["completed", "completed"]

@@ -38,7 +38,7 @@ async def answer_while_sending(folder: str, polling: bool) -> Any:
         assert shadow.poll(5000, zmq.POLLIN), "the answer is there"
         session.send(shadow, "comm_msg", {})
         try:
-            return await asyncio.wait_for(waiting, 3)
+            return await asyncio.wait_for(waiting, 60 if polling else 3)
         except asyncio.TimeoutError:
             return None
     finally:

@@ -112,8 +112,9 @@ def test_a_desynced_member_keeps_the_short_timeouts_until_the_membership_changes
     assert [is_short_after_a_while(synced=False) for _ in range(2)] == [False, False]
 
 
-def test_a_health_check_that_names_another_cluster_returns_503() -> None:
+def test_a_health_check_that_names_another_cluster_returns_503(monkeypatch: pytest.MonkeyPatch) -> None:
     """A member of another cluster may inherit an address that the first cluster's HAProxy still checks."""
+    monkeypatch.setattr("time.monotonic", lambda: 100.0)
     subject = agent().publisher
     subject.status = Status(writer=200, reader=200, observed_at=time.monotonic())
     assert subject.answer("/writer") == subject.answer("/writer", "galera") == (200, "starting")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import select
 import socket
 import subprocess
 import sys
@@ -10,6 +11,7 @@ import threading
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -95,7 +97,6 @@ def agents(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, bytes]]:
     with socket.create_server(("127.0.7.1", 0)) as first:
         port = first.getsockname()[1]
     monkeypatch.setattr(peers, "PORT", port)
-    monkeypatch.setattr(peers, "TIMEOUT_S", 0.5)
 
     def serve(listener: socket.socket, answer: bytes) -> None:
         try:
@@ -107,8 +108,7 @@ def agents(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, bytes]]:
             if answer:
                 connection.sendall(answer)
             else:
-                connection.settimeout(2)
-                connection.recv(100)
+                connection.recv(100)  # returns when the client closes the connection
 
     for address, answer in answers.items():
         listener = socket.create_server((address, port))
@@ -119,7 +119,21 @@ def agents(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, bytes]]:
         listener.close()
 
 
-def test_a_hanging_agent_does_not_block_the_other_responses(agents: dict[str, bytes]) -> None:
+def test_a_hanging_agent_does_not_block_the_other_responses(
+    agents: dict[str, bytes], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now = 0.0
+
+    def select_or_time_out(reading, connecting, errors, timeout_s):
+        """Advance the clock only when the hanging agent's connection is the last one."""
+        nonlocal now
+        if connecting or len(reading) > 1:
+            return select.select(reading, connecting, errors)
+        now += timeout_s
+        return [], [], []
+
+    monkeypatch.setattr(peers, "time", SimpleNamespace(monotonic=lambda: now))
+    monkeypatch.setattr(peers, "select", SimpleNamespace(select=select_or_time_out))
     found = peers.fetch([*agents, "127.0.7.4"])
     assert found == {**agents, "127.0.7.4": b""}
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import subprocess
 import threading
 from collections.abc import Callable, Sequence
 from datetime import datetime, timezone
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -99,6 +101,15 @@ def test_log_collection_gives_up_on_a_node_that_hangs(
     book: Book, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     release = threading.Event()
+    now = 0.0
+    wait = concurrent.futures.wait
+
+    def wait_for_first_node(futures, timeout):
+        """Advance the clock only after sw1 has responded."""
+        nonlocal now
+        result = wait(futures, timeout=60, return_when=concurrent.futures.FIRST_COMPLETED)
+        now += timeout
+        return result
 
     def run(host: Host, script: str) -> Output:
         if host.name == "sw2":
@@ -107,6 +118,8 @@ def test_log_collection_gives_up_on_a_node_that_hangs(
 
     mock_hosts(monkeypatch, run)
     monkeypatch.setattr(logs, "_TOTAL_TIMEOUT_S", 0.3)
+    monkeypatch.setattr(logs, "time", SimpleNamespace(monotonic=lambda: now))
+    monkeypatch.setattr(concurrent.futures, "wait", wait_for_first_node)
     try:
         found = logs.collect(book, tmp_path, names=["sw1", "sw2"])
         slow, hung = found.nodes

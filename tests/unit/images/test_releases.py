@@ -252,10 +252,19 @@ def test_one_slow_response_does_not_cause_a_fallback_to_debians_consul(
     monkeypatch: pytest.MonkeyPatch, answers: list[object], expected: bool
 ) -> None:
     left, finished = list(answers), threading.Event()
+    hanging: set[threading.Thread] = set()
+
+    class Attempt(threading.Thread):
+        def start(self) -> None:
+            """Return once the attempt has ended or hangs, so that its timeout cannot expire earlier."""
+            super().start()
+            while self.is_alive() and self not in hanging:
+                self.join(0.01)
 
     def head(*_: object, **__: object) -> SimpleNamespace:
         answer = left.pop(0) if left else "hangs"
         if answer == "hangs":
+            hanging.add(threading.current_thread())
             finished.wait()
             answer = releases.requests.ConnectionError()
         if isinstance(answer, Exception):
@@ -263,8 +272,9 @@ def test_one_slow_response_does_not_cause_a_fallback_to_debians_consul(
         return SimpleNamespace(status_code=answer)
 
     monkeypatch.setattr(releases.requests.Session, "head", head)
+    monkeypatch.setattr(releases, "threading", SimpleNamespace(Thread=Attempt))
     try:
-        assert (download_problem("http://127.0.0.1", timeout_s=1.5) == "") is expected
+        assert (download_problem("http://127.0.0.1", timeout_s=0.15) == "") is expected
     finally:
         finished.set()
 

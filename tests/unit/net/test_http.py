@@ -69,7 +69,7 @@ def complete(client: socket.socket) -> None:
 def session() -> Iterator[requests.Session]:
     with requests.Session() as session:
         session.trust_env = False
-        limit_responses(session, most=1 << 20, whole_s=0.5)
+        limit_responses(session, most=1 << 20)
         yield session
 
 
@@ -84,6 +84,8 @@ def test_an_oversized_response_is_refused(serve: Serve, session: requests.Sessio
 
 
 def test_a_response_that_arrives_too_slowly_times_out(serve: Serve, session: requests.Session) -> None:
+    session.hooks["response"].clear()
+    limit_responses(session, whole_s=0.5)
     with pytest.raises(requests.ConnectionError, match=r"0\.5 s"):
         session.get(serve(trickle), timeout=30)
 

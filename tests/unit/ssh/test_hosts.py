@@ -17,6 +17,7 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -132,11 +133,20 @@ def test_a_timeout_kills_the_remote_command(fleet: Callable[..., Fleet], tmp_pat
 def test_a_timeout_names_a_background_program_that_holds_the_output(
     fleet: Callable[..., Fleet], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("swarmbook.ssh.hosts.KILL_GRACE_S", 0.0)
+    def execute_with_fake_clock(channel: Any, **options: Any) -> Output:
+        """Let the deadline pass once the input is sent and the shell has exited."""
+
+        def monotonic() -> float:
+            return 3600.0 if channel.eof_sent and channel.exit_status_ready() else 0.0
+
+        monkeypatch.setattr("swarmbook.ssh.channel.time", SimpleNamespace(monotonic=monotonic))
+        return execute(channel, **options)
+
     host = fleet()["sw1"]
     host.connection()
+    monkeypatch.setattr(hosts, "execute", execute_with_fake_clock)
     with raises(Code.COMMAND_TIMED_OUT, "/dev/null"):
-        host.run("while echo running; do sleep 0.1; done &", timeout_s=2)
+        host.run("while echo running; do sleep 0.1; done &", timeout_s=60)
 
 
 def test_endless_command_output_is_cut_off_at_the_size_limit(fleet: Callable[..., Fleet]) -> None:

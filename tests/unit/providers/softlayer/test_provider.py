@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import gc
+import threading
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import pytest
+from SoftLayer.transports import XmlRpcTransport
 
 from swarmbook.api.session import Session
 from swarmbook.base.codes import Code
@@ -116,10 +119,8 @@ def provider(
     cluster.folder.mkdir(parents=True)
     generate_key(cluster.key_file, "swarmbook-lab")
 
-    def make(
-        timeout_s: float = 60, phase: str = "01", settle_s: float = 60, book: Book | None = None, **overrides: Any
-    ) -> SoftLayerProvider:
-        apis.append(SoftLayerApi(rehearsal.xmlrpc, rehearsal.key, timeout_s=timeout_s, sleep=lambda seconds: None))
+    def make(phase: str = "01", settle_s: float = 60, book: Book | None = None, **overrides: Any) -> SoftLayerProvider:
+        apis.append(SoftLayerApi(rehearsal.xmlrpc, rehearsal.key, sleep=lambda seconds: None))
         book = book or Book(phase, params(**overrides), cluster=cluster)
         return SoftLayerProvider(book, api=apis[-1], scan=scans, settle_s=settle_s, first_s=0.01, slowest_s=0.05)
 
@@ -141,6 +142,35 @@ def up(provider: Callable[..., SoftLayerProvider]) -> Callable[..., Any]:
         return nodes
 
     return order
+
+
+@pytest.fixture
+def short_timeout_for_faults(cloud: Cloud, rehearsal: Simulator, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make the call that a fault delays time out quickly. All other calls keep their long timeout."""
+    send = XmlRpcTransport.__call__
+    pause = cloud.pause
+    paused = threading.Event()
+    lock = threading.Lock()  # of several concurrent calls, only the first gets the fault
+
+    def report_and_pause(seconds: float) -> None:
+        paused.set()
+        pause(seconds)
+
+    def call(transport: XmlRpcTransport, request: Any) -> Any:
+        name = f"{request.service.removeprefix('SoftLayer_')}::{request.method}"
+        with lock:
+            if any(fault.on == name for fault, _ in cloud.faults.pending()):
+                short_transport = copy.copy(transport)
+                short_transport.timeout = 0.2
+                try:
+                    return send(short_transport, request)
+                finally:
+                    # On a busy computer, the client may time out before the simulator has handled the call.
+                    assert paused.wait(60)
+        return send(transport, request)
+
+    monkeypatch.setattr(cloud, "pause", report_and_pause)
+    monkeypatch.setattr(XmlRpcTransport, "__call__", call)
 
 
 def ordered(cloud: Cloud) -> list[str]:
@@ -313,24 +343,26 @@ def test_the_root_password_is_never_requested(
 # -- an order is never repeated ------------------------------------------------------------------------------------------
 
 
+@pytest.mark.usefixtures("short_timeout_for_faults")
 def test_an_order_with_a_lost_response_is_found_and_not_repeated(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     cloud.faults.add(Fault("lost-answer", ORDER, times=1, seconds=60))
-    nodes = up(timeout_s=3)
+    nodes = up()
     assert sorted(ordered(cloud)) == NAMES and len(cloud.guests) == 3, (
         "the order with the lost response must not be repeated"
     )
     assert len(nodes) == 3 and all(guest.tags == ["swarmbook-lab"] for guest in cloud.guests.values())
 
 
+@pytest.mark.usefixtures("short_timeout_for_faults")
 def test_an_instance_without_an_ownership_mark_is_found_by_name_after_a_lost_response(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The mark is the user data that names the cluster. Without it, a new instance is matched by its name alone."""
     monkeypatch.setattr(SoftLayerProvider, "_ownership_mark", lambda self, name: "")
     cloud.faults.add(Fault("lost-answer", ORDER, times=1, seconds=60))
-    softlayer = provider(timeout_s=3)
+    softlayer = provider()
     softlayer.provision(softlayer.plan(NAMES, softlayer.machines()))
     assert sorted(ordered(cloud)) == NAMES and len(softlayer.machines()) == 3
     assert not any(guest.spec.get("userData") for guest in cloud.guests.values())
@@ -554,11 +586,12 @@ def test_a_key_registered_under_another_label_can_be_used_by_that_label(
     assert [guest.hostname for guest in cloud.guests.values()] == ["sw1"]
 
 
+@pytest.mark.usefixtures("short_timeout_for_faults")
 def test_a_key_is_registered_once_despite_a_lost_response(
     provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     cloud.faults.add(Fault("lost-answer", "Security_Ssh_Key::createObject", times=1, seconds=60))
-    assert provider(timeout_s=3)._key.ensure() in cloud.keys and len(cloud.keys) == 1
+    assert provider()._key.ensure() in cloud.keys and len(cloud.keys) == 1
 
 
 # -- prices and availability -------------------------------------------------------------------------------------------
@@ -629,9 +662,10 @@ def test_listing_instances_is_retried(provider: Callable[..., SoftLayerProvider]
     assert provider().machines() == []
 
 
+@pytest.mark.usefixtures("short_timeout_for_faults")
 def test_listing_instances_is_retried_after_a_timeout(provider: Callable[..., SoftLayerProvider], cloud: Cloud) -> None:
     cloud.faults.add(Fault("slow", "Account::getVirtualGuests", times=1, seconds=60))
-    assert provider(timeout_s=3).machines() == []
+    assert provider().machines() == []
 
 
 def test_an_instance_that_never_starts_times_out_and_can_be_cancelled(
@@ -734,12 +768,13 @@ def test_a_permanently_refused_cancellation_fails_and_keeps_the_key(
     assert len(cloud.guests) == 3 and len(cloud.keys) == 1, "the key is kept while instances use it"
 
 
+@pytest.mark.usefixtures("short_timeout_for_faults")
 def test_cancellation_survives_a_lost_response(
     up: Callable[..., Any], provider: Callable[..., SoftLayerProvider], cloud: Cloud
 ) -> None:
     up()
     cloud.faults.add(Fault("lost-answer", "Virtual_Guest::deleteObject", times=1, seconds=60))
-    provider(phase="91", timeout_s=3).destroy()
+    provider(phase="91").destroy()
     assert cloud.guests == {}
 
 

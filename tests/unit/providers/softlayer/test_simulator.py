@@ -14,6 +14,7 @@ import pytest
 import SoftLayer
 from SoftLayer import auth, transports
 
+from swarmbook.base.wait import wait_for
 from swarmbook.providers.softlayer.simulator import USERNAME, Cloud, Fault, MemoryMachines, Simulator
 from swarmbook.providers.softlayer.simulator.faults import ServiceError
 from swarmbook.providers.softlayer.simulator.query import apply_mask, parse_mask, select
@@ -61,7 +62,7 @@ def connect(rehearsal: Simulator, tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         monkeypatch.delenv(name, raising=False)
     made: list[Any] = []
 
-    def make(wire: str = "xmlrpc", timeout: float = 5, key: str = "", username: str = USERNAME) -> Any:
+    def make(wire: str = "xmlrpc", timeout: float = 60, key: str = "", username: str = USERNAME) -> Any:
         kind, login = {
             "xmlrpc": (transports.XmlRpcTransport, auth.BasicAuthentication), "rest": (transports.RestTransport, auth.BasicHTTPAuthentication),
         }[wire]  # fmt: skip
@@ -222,6 +223,7 @@ def test_the_lost_answer_fault_creates_the_instance_while_the_client_times_out(
     cloud.faults.add(Fault("lost-answer", "Virtual_Guest::createObject", times=1, seconds=60))
     with pytest.raises(SoftLayer.TransportError, match="Read timed out"):
         SoftLayer.VSManager(connect(timeout=0.3)).create_instance(**SPEC)
+    wait_for("the instance exists", lambda: (bool(cloud.guests), None), timeout_s=30)
     assert [guest.hostname for guest in cloud.guests.values()] == ["sw1"]
     SoftLayer.VSManager(connect()).create_instance(**{**SPEC, "hostname": "sw2"})
     assert len(cloud.guests) == 2, "the fault applies only once"
