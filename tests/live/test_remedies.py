@@ -70,6 +70,7 @@ def test_a_lagging_reader_disconnects_its_clients_and_is_unhealthy_everywhere(cl
         cluster.book("switch-writer", node).refused(3)
         assert is_open(cluster, node, holder)
     assert [container(cluster, name) for name in NODES] == before
+    cluster.book("roll", "members").expect(0)  # `status` fails until the roll is finished
 
 
 def test_the_role_returns_if_the_successor_does_not_accept_it(cluster):
