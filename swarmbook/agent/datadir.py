@@ -115,14 +115,13 @@ def has_data() -> bool:
 
 
 def is_in_use() -> bool:
-    """Tell whether a server has the datadir open. MariaDB locks Aria's control file until it has shut down."""
+    """Tell whether a server has the datadir open. Aria and InnoDB each lock a file until they have shut down."""
     try:
-        with as_mysql(), (DATA / "aria_log_control").open("rb") as file:
-            fcntl.lockf(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        for name in ("aria_log_control", "ibdata1"):
+            with as_mysql(), contextlib.suppress(FileNotFoundError), (DATA / name).open("rb") as file:
+                fcntl.lockf(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
     except BlockingIOError:
         return True
-    except FileNotFoundError:
-        pass
     return False
 
 

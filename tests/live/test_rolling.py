@@ -86,16 +86,17 @@ def test_an_update_succeeds_if_the_first_new_container_fails(lab: Lab) -> None:
 
 
 def test_a_run_waits_for_a_member_whose_old_container_is_still_stopping(lab: Lab) -> None:
-    """After a minute, the swarm starts the new container beside the old one. It must leave the data alone."""
+    """Unless a published port is in its way, the new container starts after a minute. It must leave the data alone."""
     lab.ensure_built()
     r1 = lab.machine("r1")
-    r1.sh("docker service update -q --stop-signal SIGWINCH --stop-grace-period 85s galera_r3")
+    port = f"published={SQL},target=3306,mode=host"
+    r1.sh(f"docker service update -q --publish-rm {port} --stop-signal SIGWINCH --stop-grace-period 100s galera_r3")
     until(lambda: update_state(lab, "galera_r3") == "completed")
     old = members(lab)["r3"]
-    r1.sh("docker service update -d --stop-signal SIGTERM --stop-grace-period 180s galera_r3")
+    r1.sh(f"docker service update -d --publish-add {port} --stop-signal SIGTERM --stop-grace-period 180s galera_r3")
     until(lambda: update_state(lab, "galera_r3") == "updating")
     assert members(lab)["r3"] == old, "the old container must ignore its stop signal"
-    assert ask(lab, "r3", "SHOW STATUS LIKE 'wsrep_local_state_comment'")[0][1] == "Synced"
+    assert ask(lab, "r1", "SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "3"
     run = lab.start("run", "--only", "07")
     run.until(lambda: len(members(lab)["r3"].split()) == 2, pause=1)
     run.wait().expect(0)

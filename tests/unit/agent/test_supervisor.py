@@ -315,12 +315,13 @@ def test_a_non_primary_server_is_restarted_only_if_its_ist_makes_no_progress(
     assert ("server" in member.killed) is restarted
 
 
-def test_the_data_is_left_alone_until_the_previous_server_has_stopped(member):
-    member.write({**data(5), "data/aria_log_control": "", "data/sst_in_progress": ""})
+@pytest.mark.parametrize("locked", ["aria_log_control", "ibdata1"])
+def test_the_data_is_left_alone_until_the_previous_server_has_stopped(member, locked):
+    member.write({**data(5), "data/sst_in_progress": ""})
     hold = (
-        "import fcntl, sys; file = open(sys.argv[1], 'w'); fcntl.lockf(file, fcntl.LOCK_EX); print(flush=True); input()"
+        "import fcntl, sys; file = open(sys.argv[1], 'a'); fcntl.lockf(file, fcntl.LOCK_EX); print(flush=True); input()"
     )
-    command = [sys.executable, "-c", hold, datadir.DATA / "aria_log_control"]
+    command = [sys.executable, "-c", hold, datadir.DATA / locked]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as previous:
         assert previous.stdout.readline()
         with pytest.raises(FileNotFoundError, match=supervisor.REPORT_FILE.name):
