@@ -15,7 +15,7 @@ from swarmbook.components.images.delivery import ensure_images, image_materials,
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, plan_labels
-from swarmbook.components.swarm.updates import paused_services, plan_resumption
+from swarmbook.components.swarm.updates import plan_resumption, resumable_services
 from swarmbook.images.pins import recipe_of
 from swarmbook.model.change import WAITS, Action, Change, Todo
 from swarmbook.model.checks import Check, equal
@@ -33,7 +33,7 @@ class StackState:
         secrets: The names of the swarm's secrets.
         specs: The definition hash of each deployed service.
         labelled_nodes: The nodes whose label allows the services to start there.
-        paused: The services whose update is paused.
+        paused: The services whose paused update can be resumed.
     """
 
     missing_images: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -112,7 +112,7 @@ class StackStep(Step[State, Desired]):
             configs=engine.configs(),
             secrets=engine.secrets(),
             specs=stack.hashes_of(services),
-            paused=paused_services(services),
+            paused=resumable_services(book.params, services),
             labelled_nodes=labelled_nodes(engine, name),
         )
 
@@ -132,7 +132,8 @@ class StackStep(Step[State, Desired]):
             for service, spec in wanted.specs.items()
             if seen.specs.get(service) != spec
         ]
-        changes = changes or self.plan_waits(wanted, seen) or plan_resumption(name, seen.paused & wanted.specs.keys())
+        changes = changes or self.plan_waits(wanted, seen)
+        changes = changes or plan_resumption(name, seen.paused & wanted.specs.keys())
         if obsolete := self.obsolete_secrets(wanted, seen):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, names=obsolete))
         return changes

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 
 from swarmbook.docker.types import Service, Task
 from swarmbook.model.change import Action, Change
+from swarmbook.params import Params
 
 #: Seconds to wait for an update to start. The swarm clears the previous update's status when a new update is requested,
 #: and starts the new update shortly afterwards, or much later on a busy machine. An update never starts if it replaces
@@ -46,8 +47,13 @@ def stopping_services(services: Mapping[str, Service], tasks: Iterable[Task]) ->
     return frozenset(name for name, service in services.items() if service.id in ids)
 
 
-def paused_services(services: Mapping[str, Service]) -> frozenset[str]:
-    """Return the names of the services whose update a failed container has paused."""
+def resumable_services(params: Params, services: Mapping[str, Service]) -> frozenset[str]:
+    """Return the names of the services whose update a failed container has paused.
+
+    The result is empty while nodes are left out: their containers cannot be checked, and Consul could lose its quorum.
+    """
+    if params.without:
+        return frozenset()
     return frozenset(name for name, service in services.items() if service.update == "paused")
 
 

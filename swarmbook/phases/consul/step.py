@@ -55,7 +55,7 @@ from swarmbook.components.current_secrets import record_installed_secrets
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
-from swarmbook.components.swarm.updates import paused_services, plan_resumption
+from swarmbook.components.swarm.updates import plan_resumption, resumable_services
 from swarmbook.docker.api import Engine
 from swarmbook.images import has_verified_image
 from swarmbook.images.labels import CONSUL_FALLBACK, CONSUL_VERSION
@@ -93,7 +93,7 @@ class ConsulState:
         fallback_reason: Why the image has Debian's Consul, unless that was requested.
         swarm_nodes: The names of all nodes in the swarm, including those that the run skips.
         api_server: A running server, preferably one that knows the leader; empty if none runs.
-        paused: The services whose update is paused.
+        paused: The services whose paused update can be resumed.
     """
 
     nodes: Mapping[str, NodeState]
@@ -159,7 +159,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
         return ConsulState(
             nodes=nodes,
             specs=stack.hashes_of(services),
-            paused=paused_services(services),
+            paused=resumable_services(book.params, services),
             secrets=engines[manager].secrets(),
             leader=leader,
             token_accepted=accepted,
@@ -261,7 +261,8 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
                 book.fleet[manager].run(lines(sh("set -e"), *map(_label_command, labels)))
             deployed = [change.service for change in todo.take(Action.DEPLOY)]
             if deployed:
-                resumed = any(change in changes for change in plan_resumption(STACK, seen.paused))
+                # Only a resumed update waits for the agents. A changed definition may be what repairs them.
+                resumed = bool(seen.paused) and _has_wanted_definitions(wanted, seen)
                 if resumed:
                     wait_for_agents(book, {name: api(book, name) for name in servers})
                 stack.deploy(book, manager, STACK, wanted.document, essentials=essential_settings)
@@ -363,6 +364,11 @@ def _find_leader(book: Book, nodes: Mapping[str, NodeState]) -> tuple[str, str]:
         if leader := api(book, server).leader():
             return server, leader
     return next(iter(servers), ""), ""
+
+
+def _has_wanted_definitions(wanted: DesiredConsul, seen: ConsulState) -> bool:
+    services = wanted.document["services"]
+    return all(seen.specs.get(name) == spec["deploy"]["labels"][stack.SPEC_LABEL] for name, spec in services.items())
 
 
 def _can_rotate_in_place(desired: DesiredConsul, seen: ConsulState, changes: list[Change]) -> bool:

@@ -340,6 +340,7 @@ def test_consul_plans_match_their_cases(file: Path, node: MakeNode) -> None:
             (),
             version,
             tuple(observed.get("deployed", ())),
+            paused=frozenset(observed.get("paused", ())),
         )
         return partial(consul.deploy.plan, desired, agents)
 

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from swarmbook.components.swarm import updates
-from swarmbook.components.swarm.updates import Updates, stopping_services
+from swarmbook.components.swarm.updates import Updates, resumable_services, stopping_services
 from swarmbook.docker.types import Service, Task
+from swarmbook.params import Params
 
 ID = "a" * 25
 OLD, NEW = {"ContainerSpec": {"Image": "old"}}, {"ContainerSpec": {"Image": "new"}}
@@ -54,3 +55,14 @@ def test_an_update_that_never_starts_is_ignored_after_a_timeout(monkeypatch: pyt
 def test_a_service_is_stopping_while_its_old_container_runs(owner, state, desired, stopping):
     task = Task.from_json({"ID": "t" * 25, "ServiceID": owner, "Status": {"State": state}, "DesiredState": desired})
     assert stopping_services({"sw1": service("updating", None)}, [task]) == stopping
+
+
+def test_a_paused_update_is_resumed_only_if_no_node_is_left_out():
+    services = {"server": service("paused", None), "client": service("completed", None)}
+    assert resumable_services(Params(), services) == {"server"}
+    assert not resumable_services(Params(without=["sw9"]), services)
+
+
+def test_a_resumed_update_is_awaited_although_its_definition_is_unchanged():
+    services = {"server": service(None, {"TaskTemplate": NEW})}
+    assert Updates(resumed=True).unfinished(services, ["server"]).keys() == {"server"}
