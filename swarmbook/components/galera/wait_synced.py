@@ -147,7 +147,7 @@ class SyncWait:
         cluster = self._params.mariadb_cluster_name
         services = self._engine.stack_services(cluster)
         states = self._updates.unfinished(services, self._names)
-        # One failed start pauses an update for good, although the swarm goes on to start another new container.
+        # After one failed start, the update stays paused, although the swarm starts another new container.
         paused = {name for name, state in states.items() if state in ("paused", "rollback_paused")}
         if paused:
             paused -= stopping_services(services, self._engine.tasks(cluster))
