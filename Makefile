@@ -3,7 +3,8 @@
 .DELETE_ON_ERROR:
 MAKEFLAGS += --no-print-directory
 
-PYTHON ?= python3
+# The interpreter for the environments. tools/environment.sh has the default.
+PYTHON ?=
 PARAMS ?= params/lab.yaml
 BIN := .venv/bin
 # The commands that swarmbook suggests then include its path, because .venv is not on the user's PATH.
@@ -131,10 +132,6 @@ TESTS := -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests
 coverage: $(DEV) ## measure which lines the tests reach, also in containers; writes coverage-results/ (TESTS=ARGUMENTS)
 	@$(BIN)/python -m tools.cover $(TESTS)
 
-.PHONY: pythons
-pythons: ## run the unit tests on every supported Python version that is installed
-	@tools/pythons.sh
-
 .PHONY: fire
 fire: $(DEV) ## kill runs between and inside cells, and check each record; writes fire-results/
 	@SWARMBOOK_FIRE=all $(PYTEST) tests/live/test_killed_runs.py
@@ -234,7 +231,7 @@ prune: $(READY) ## remove the images that swarmbook built
 
 .PHONY: clean
 clean: ## remove the virtual environments, site/ and caches; keeps clusters/ and runs/
-	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-pythons .venv-s3 .venv-mysql site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis
+	@rm -rf .venv .venv-book .venv-docs .venv-crate .venv-s3 .venv-mysql site test-results build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis
 	@find swarmbook tests tools benchmarks -name __pycache__ -type d -prune -exec rm -rf {} +
 
 .PHONY: release
@@ -242,7 +239,7 @@ release: $(DEV) $(SITE) ## build, test and tag a release in dist/ without publis
 	@tools/needs.sh ssh npm
 	@$(BIN)/python tools/release.py $(VERSION) $(if $(SIGNING_KEY),--signing-key $(SIGNING_KEY))
 
-# Locks the newest versions by hash, for all supported Pythons. To keep the current versions: make lock UPGRADE=
+# Locks the newest versions by hash. To keep the current versions: make lock UPGRADE=
 UPGRADE := --upgrade
 .PHONY: lock
 lock: $(READY)
@@ -252,36 +249,29 @@ lock: $(READY)
 audit: $(DEV) ## check the locked dependencies for known vulnerabilities with pip-audit
 	@$(BIN)/python tools/audit.py $(AUDIT)
 
-define require_python
-	@$(PYTHON) -c 'import sys; sys.exit(not (3, 10) <= sys.version_info < (3, 15))' 2>/dev/null || { echo "the locked packages need Python 3.10 to 3.14 as $(PYTHON); another one: make PYTHON=python3.12 ..."; exit 2; }
-	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { echo "$(PYTHON) lacks venv: apt-get install python3-venv"; exit 2; }
-endef
-
 # Only the runtime dependencies, so that the first `make run` starts quickly. Tests and checks install their own.
-$(READY): pyproject.toml requirements/run.txt
-	$(require_python)
+$(READY): .python-version pyproject.toml requirements/run.txt
+	@tools/environment.sh $(@D) "$(PYTHON)"
 	@echo "setting up .venv"
-	@$(PYTHON) -m venv .venv
 	@tools/install.sh $(@D) requirements/run.txt
 	@$(BIN)/python $(SELF)
 	@touch $@
 
-$(BOOK): pyproject.toml requirements/book.txt
-	$(require_python)
+$(BOOK): .python-version pyproject.toml requirements/book.txt
+	@tools/environment.sh $(@D) "$(PYTHON)"
 	@echo "setting up .venv-book"
-	@$(PYTHON) -m venv .venv-book
 	@tools/install.sh $(@D) requirements/book.txt
 	@.venv-book/bin/python $(SELF)
 	@touch $@
 
-$(CRATE): tests/unit/ro-crate/requirements.txt
-	@$(PYTHON) -m venv .venv-crate
+$(CRATE): $(READY) tests/unit/ro-crate/requirements.txt
+	@tools/environment.sh $(@D) $(BIN)/python
 	@tools/install.sh $(@D) tests/unit/ro-crate/requirements.txt
 	@touch $@
 
 $(SITE): $(READY) requirements/docs.txt
 	@echo "setting up .venv-docs"
-	@$(BIN)/python -m venv .venv-docs
+	@tools/environment.sh $(@D) $(BIN)/python
 	@.venv-docs/bin/python -c 'import sysconfig as s, pathlib; pathlib.Path(s.get_path("purelib"), "below.pth").write_text("import site; site.addsitedir(%r)\n" % s.get_path("purelib").replace(".venv-docs", ".venv"))'
 	@# uv would not see the packages of .venv, and install them again.
 	@tools/install.sh --pip $(@D) requirements/docs.txt

@@ -6,7 +6,7 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python >=3.10
+  - python >=3.15
   - pip
   - pip:
       - --require-hashes

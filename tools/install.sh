@@ -34,4 +34,8 @@ if [ $installer = uv ] && ! "$python" -m pip config list | grep -E "[.](index-ur
     by_uv "$1" && exit
     echo "uv could not install $lock; trying pip" >&2
 fi
-by_pip "$lock"
+by_pip "$lock" && exit
+tested=$(cat "$(dirname "$0")/../.python-version")
+version=$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')
+[ "$version" = "$tested" ] || echo "if a package has no wheel for Python $version yet, use the tested version: make PYTHON=python$tested" >&2
+exit 1

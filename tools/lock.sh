@@ -1,9 +1,10 @@
 #!/bin/sh
-# Writes requirements/*.txt: each environment's packages with their SHA-256 hashes, for Python 3.10 to 3.14.
+# Writes requirements/*.txt: each environment's packages with their SHA-256 hashes, for Python 3.15 and later.
 # Usage: tools/lock.sh [--upgrade]     Without --upgrade, versions that still satisfy the constraints are kept.
-# uv resolves for all Python versions at once, which pip cannot do. It is installed in a temporary environment.
+# uv resolves for all platforms at once, which pip cannot do. It is installed in a temporary environment.
 set -eu
 cd "$(dirname "$0")/.."
+python=$(cat .python-version)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -12,7 +13,7 @@ trap 'rm -rf "$work"' EXIT
 # Include the build backend, because `pip install -e .` takes it from the environment instead of downloading it.
 backend=$(sed -n 's/^requires = \["\(.*\)"\]$/\1/p' pyproject.toml)
 resolve() {
-    printf '%s\n' "$backend" | "$work/venv/bin/uv" pip compile -q --universal --python-version 3.10 --no-annotate --no-header \
+    printf '%s\n' "$backend" | "$work/venv/bin/uv" pip compile -q --universal --python-version "$python" --no-annotate --no-header \
         --no-emit-index-url pyproject.toml - "$@"
 }
 
@@ -26,7 +27,7 @@ lock() {
     name=$1
     shift
     {
-        echo "# The environment '$name', by hash, on Python 3.10 to 3.14. Made by: make lock"
+        echo "# The environment '$name', by hash, on Python $python and later. Made by: make lock"
         resolve --generate-hashes -c "$work/all.txt" "$@"
     } > "$work/$name.txt"
     mv "$work/$name.txt" "requirements/$name.txt"
@@ -39,8 +40,8 @@ lock docs --extra docs
 # The RO-Crate validator has its own lock, because it requires a different version of rich.
 crate=tests/unit/ro-crate/requirements.txt
 {
-    echo "# The validator of the runs' crates, by hash, on Python 3.10 to 3.14. Made by: make lock"
-    echo 'roc-validator>=0.13' | "$work/venv/bin/uv" pip compile -q --universal --python-version 3.10 --no-annotate --no-header \
+    echo "# The validator of the runs' crates, by hash, on Python $python and later. Made by: make lock"
+    echo 'roc-validator>=0.13' | "$work/venv/bin/uv" pip compile -q --universal --python-version "$python" --no-annotate --no-header \
         --no-emit-index-url --generate-hashes "$@" -
 } > "$work/crate.txt"
 mv "$work/crate.txt" "$crate"

@@ -22,6 +22,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: make test-upstream FRESH=1 ${{ matrix.options }}
       - if: failure()
         uses: actions/upload-artifact@v4

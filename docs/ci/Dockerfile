@@ -1,10 +1,11 @@
 # swarmbook as an image, for pipelines whose jobs run in containers. See docs/team.md#run-from-ci.
-ARG BASE=debian:trixie-slim
+# The base is a Debian image with Python 3.15 or newer. Debian 13's own Python is too old.
+ARG BASE=python:3.15-slim-trixie
 FROM ${BASE}
 RUN set -eu; \
     apt-get update; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        ca-certificates git openssh-client python3 python3-venv restic; \
+        ca-certificates git openssh-client restic; \
     rm -rf /var/lib/apt/lists/*
 # `make release` writes the wheel and its hash-pinned requirements to dist/.
 COPY swarmbook-*.whl swarmbook-*.requirements.txt /dist/

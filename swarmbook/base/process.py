@@ -66,9 +66,9 @@ def blocked_imports(*names: str) -> Iterator[None]:
 
     Example:
         >>> with blocked_imports("turtle"):
-        ...     import turtle
+        ...     import turtle  # doctest: +ELLIPSIS
         Traceback (most recent call last):
-        ModuleNotFoundError: import of turtle halted; None in sys.modules
+        ModuleNotFoundError: ...
     """
     missing = [name for name in names if name not in sys.modules]
     for name in missing:

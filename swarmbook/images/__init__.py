@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import secrets
 import threading
+import tomllib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from importlib.resources import files
@@ -35,19 +36,6 @@ __all__ = ["LABEL", "Recipe", "ensure_image", "has_verified_image", "node_image"
 _DIGITS = 12
 #: The start of a line of build output that the user must see although the build succeeds.
 _SELF_TEST_WARNING = "self-test warning: "
-#: The backup scheduler and the modules that it imports. They use only the standard library.
-_SCHEDULER = (
-    "agent/client", "agent/commit_index", "agent/paths", "base/activity", "base/calls", "base/codes", "base/errors",
-    "base/files", "base/hints", "base/redaction", "base/sanitize", "base/secret_policy", "base/secrets", "base/text",
-    "base/external_errors", "base/wait", "components/backup/append_only", "components/backup/archiver",
-    "components/backup/binlog", "components/backup/logs", "components/backup/mbstream", "components/backup/restic",
-    "components/backup/scheduler", "model/archive", "model/gtids", "model/pitr", "model/snapshots", "ssh/commands",
-    "ssh/probe", "components/backup/shards", "components/backup/local_restore", "components/backup/table_checks",
-    "components/backup/retries", "components/backup/metrics", "components/backup/applier", "components/backup/chain",
-    "components/backup/relay_log", "components/backup/sample_digests", "components/galera/digest_sql", "base/sql_text",
-    "components/backup/replay_events", "components/backup/replay_settings", "components/backup/server_options",
-    "agent/system_databases", "model/command",
-)  # fmt: skip
 _CONSUL_ADVICE = (
     "If HashiCorp's release or signing key cannot be downloaded, a new cluster can use consul_source: debian"
 )
@@ -98,6 +86,11 @@ class Recipe:
         return tag.startswith(f"{self.tag}-")
 
 
+def _scheduler_modules() -> list[str]:
+    versions = tomllib.loads(files("swarmbook").joinpath("older_pythons.toml").read_text("utf-8"))
+    return [file for file, version in versions["per-file-target-version"].items() if version == "py311" and "*" not in file]
+
+
 def _context(name: str) -> dict[str, bytes]:
     """Return the build context, which consists of the files in the image's folder.
 
@@ -108,7 +101,7 @@ def _context(name: str) -> dict[str, bytes]:
     if name == "galera":
         folders["corrections/"] = folders[""] / "corrections"
         folders["agent/"] = files("swarmbook.agent")
-    modules = [f"{module}.py" for module in _SCHEDULER] if name == "backup" else []
+    modules = _scheduler_modules() if name == "backup" else []
     context = {f"swarmbook/{module}": files("swarmbook").joinpath(module).read_bytes() for module in modules}
     for prefix, folder in folders.items():
         for entry in sorted(folder.iterdir(), key=lambda entry: entry.name):

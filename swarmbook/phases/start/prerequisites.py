@@ -64,7 +64,7 @@ def _local_checks(root: Path) -> list[Check]:
     missing = [name for name, version in installed.items() if not version]
     return [
         Check("here", "system", wanted="Linux or macOS", seen=system, ok=system in ("Linux", "Darwin")),
-        Check("here", "Python", wanted="3.10 or newer", seen=platform.python_version(), ok=sys.version_info >= (3, 10)),
+        Check("here", "Python", wanted="3.15 or newer", seen=platform.python_version(), ok=sys.version_info >= (3, 15)),
         Check(
             "here",
             "packages",

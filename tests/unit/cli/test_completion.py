@@ -41,9 +41,9 @@ def environment(home: Path, node: Callable[..., Node]) -> dict[str, str]:
 def test_tab_completes_commands_and_names(shell: str, prefix: str, completed: str, environment: dict[str, str]) -> None:
     require_programs(shell)
     command, setup = SHELLS[shell]
-    process, terminal = pty.fork()
-    if not process:
-        os.execvpe(command[0], command, environment)
+    terminal, device = pty.openpty()
+    process = subprocess.Popen(command, env=environment, stdin=device, stdout=device, stderr=device, start_new_session=True)
+    os.close(device)
     output = b""
     try:
         os.write(terminal, f'{setup}eval "$(swarmbook completion {shell})"; echo rea""dy\n'.encode())
@@ -58,7 +58,8 @@ def test_tab_completes_commands_and_names(shell: str, prefix: str, completed: st
         assert completed.encode() in output, output.decode(errors="replace")
     finally:
         os.close(terminal)
-        os.waitpid(process, 0)
+        process.kill()
+        process.wait()
 
 
 @pytest.mark.slow

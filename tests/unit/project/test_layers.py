@@ -9,10 +9,7 @@ from pathlib import Path
 
 from importlinter import cli as importlinter
 
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
+import tomllib
 
 #: The only modules at the top level of the package. All others belong to a layer.
 PUBLIC = {

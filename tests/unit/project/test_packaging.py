@@ -6,6 +6,7 @@ import importlib
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 from typing import Any
 
@@ -15,11 +16,6 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from tests.unit.source import nodes_of
-
-try:
-    import tomllib
-except ImportError:  # Python 3.10: pytest depends on tomli
-    import tomli as tomllib
 
 FILES = [
     "pyproject.toml",
