@@ -7,8 +7,6 @@ restic is piped through ssh into mbstream, followed by `mariadb-backup --prepare
 do the same work. The commands take longer: `swarmbook restore` also restarts and verifies the cluster.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

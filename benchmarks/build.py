@@ -10,8 +10,6 @@ plot has the figures per host and step.
 After `make prune`, the benchmark also measures a run that builds the images. A missed target is not a failure.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os
@@ -21,7 +19,7 @@ import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -334,7 +332,7 @@ def main(arguments: Sequence[str]) -> int:
     """Run the benchmark, write the result files, and print the results."""
     options = _arguments(arguments)
     signal.signal(signal.SIGTERM, interrupt)
-    date = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
+    date = datetime.now(UTC).strftime("%Y-%m-%d %H:%M UTC")
     sizes: list[SizeResult] = []
     try:
         cold = warm_up(options.out, verbose=options.profile)

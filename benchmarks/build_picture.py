@@ -1,7 +1,5 @@
 """Draw the chart for `make bench`: seconds by phase, for each lab size (pure)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from html import escape
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ duration. This module aligns the kernel's counters (:mod:`benchmarks.sampler`) a
 (:mod:`swarmbook.base.calls`) with the step times in the run's record.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Divide the CPU time of a lab's machines among their services, from the kernel's cgroups."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import resource

@@ -12,8 +12,6 @@ On a second lab, with the stock server, it then deadlocks the appliers of both r
 the writer commits again.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

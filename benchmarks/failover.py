@@ -5,8 +5,6 @@ Usage: python -m benchmarks.failover COMMIT [--repeat 30]
 Each side builds a lab of three nodes, and the kills alternate between them.
 """
 
-from __future__ import annotations
-
 import argparse
 import signal
 import statistics

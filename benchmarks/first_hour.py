@@ -6,8 +6,6 @@ The commands run in a fresh clone with an empty home directory, after swarmbook'
 times are measured, and reading times are estimated from word counts.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

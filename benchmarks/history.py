@@ -5,8 +5,6 @@ Usage: python -m benchmarks.history [COMMIT] [--runs 200] [--repeat 3]
 One notebook is really run. The other records repeat its files and events, each with its own links and signature.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -9,8 +9,6 @@ notebooks 02 to 06 against answers recorded on real nodes (``tests/unit/answers`
 With COMMIT, it instead compares the command line with that commit's, for the largest number of hosts.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import json
@@ -24,7 +22,7 @@ import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -253,7 +251,7 @@ def main(arguments: Sequence[str]) -> int:
         compare(options.commit, max(options.hosts), options.repeat, options.delay)
         return 0
     rows, results = [["hosts", *_COLUMNS.values()]], []
-    about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "delay_s": options.delay, "repeat": options.repeat}
+    about = {"date": f"{datetime.now(UTC):%Y-%m-%d}", "delay_s": options.delay, "repeat": options.repeat}
     with new_lab(1) as like:
         like.command("run", "--to", "02")
         about["machine"] = describe_machine()

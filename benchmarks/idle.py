@@ -6,8 +6,6 @@ Each lab has three nodes and the endpoint. CPU use is measured in both during th
 at a time, because the lab with the higher idle load would slow down the other's recovery.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -7,8 +7,6 @@ Every second `rotate all` revokes the old password and database CA. Every second
 For the pause after a killed writer, see :mod:`benchmarks.failover`.
 """
 
-from __future__ import annotations
-
 import argparse
 import signal
 import statistics

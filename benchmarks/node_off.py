@@ -5,8 +5,6 @@ Usage: python -m benchmarks.node_off
 Builds a temporary lab, and runs each command once with all nodes and once after the first node has lost power.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 

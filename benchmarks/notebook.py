@@ -7,8 +7,6 @@ unmeasured run of each. The development environment would distort the result, be
 papermill's start.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -10,8 +10,6 @@ The `calm` scenario runs only if it is named. It changes nothing, keeps the comp
 and counts the membership changes.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json
@@ -27,7 +25,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
@@ -282,7 +280,7 @@ def summary(changes: Sequence[ChangeResult], routes: dict[str, list[float]]) -> 
 
 
 def _write(out: Path, changes: Sequence[ChangeResult], routes: Mapping[str, Sequence[float]]) -> None:
-    date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
+    date = datetime.now(UTC).strftime("%Y-%m-%d")
     report = {
         "date": date,
         "machine": describe_machine(),

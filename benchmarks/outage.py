@@ -9,8 +9,6 @@ power-on, and also from the start of the last Docker engine, because boot time d
 Writes OUT/outage.json after each round. The benchmark fails if a database row is lost, but not if it is slow.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json
@@ -22,7 +20,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from swarmbook.base.errors import SwarmbookError
@@ -195,7 +193,7 @@ def main(arguments: Sequence[str]) -> int:
                 lost += expected - insert_and_count(lab)
                 times["recover"].append(recover(lab))
                 print(f"{turn + 1}: {engine_s:.1f} s, {power_s:.1f} s, {times['recover'][-1]:.1f} s", flush=True)
-                date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
+                date = datetime.now(UTC).strftime("%Y-%m-%d")
                 report = {
                     "date": date,
                     "machine": describe_machine(),

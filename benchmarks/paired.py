@@ -4,8 +4,6 @@ Each round measures every configuration briefly, and every other round reverses 
 cancels most of the change in speed.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import statistics

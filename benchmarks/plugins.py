@@ -6,8 +6,6 @@ Each side is a Galera group of two servers from the members' image, in a contain
 the same settings, and their data is in memory, so no disk hides the difference.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import statistics

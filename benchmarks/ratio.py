@@ -7,8 +7,6 @@ ratio of the times with those saved in ``docs/speed.json``. A slowdown is report
 adds the new ratio to that file, and plots all of them in ``bench-results/speed.svg``.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import signal
@@ -16,7 +14,7 @@ import statistics
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from benchmarks.raw_docker import measure as raw_commands
 from swarmbook.base.files import write_atomic
@@ -81,7 +79,7 @@ def measure(repeat: int) -> Comparison:
         with new_lab(NODES) as lab:
             book.append(lab.run())
         raw.append(sum(raw_commands(NODES).values()))
-    date = datetime.now(timezone.utc).isoformat(timespec="minutes")
+    date = datetime.now(UTC).isoformat(timespec="minutes")
     return Comparison(
         date, describe_machine()["cores"], round(statistics.median(book), 1), round(statistics.median(raw), 1)
     )

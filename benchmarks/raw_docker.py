@@ -7,8 +7,6 @@ is compared with it on the same computer in the same hour. It uses the lab's ima
 have built them. Everything that it creates is labelled and removed at the end.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -7,8 +7,6 @@ The replay time is the time of `restore --only` to the last commit, minus that o
 The builds run last and one at a time. They are warm only if the images of both sides exist already.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import secrets

@@ -7,8 +7,6 @@ directly in restic's file format, because restic would take a second for each. T
 new snapshots is nearly full.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import hashlib
@@ -24,7 +22,7 @@ import tempfile
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -107,7 +105,7 @@ class _RepositoryWriter:
 def fill_repository(folder: Path, rounds: int, shard_size: int, step: timedelta = timedelta(minutes=1)) -> None:
     """Fill a repository with the snapshots of ``rounds`` past scheduler rounds, including a daily backup."""
     main = shard = _RepositoryWriter(folder)
-    now, per_day = datetime.now(timezone.utc), timedelta(days=1) // step
+    now, per_day = datetime.now(UTC), timedelta(days=1) // step
     for number in range(rounds):
         when = now - (rounds - number) * step
         if number and number % shard_size == 0:

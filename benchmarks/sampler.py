@@ -1,7 +1,5 @@
 """Sample the kernel's CPU and network counters during a run, for this computer and for each lab machine."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -5,8 +5,6 @@ Usage: python -m benchmarks.schema [--only alter index import script cutover] [-
 Without --params, it builds a temporary lab. The cutover is compared with a failover after a killed writer.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import itertools

@@ -4,8 +4,6 @@ Their answers are either recorded, or come from one real machine and are rewritt
 runner be measured with a hundred hosts on a computer that has room for ten.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import multiprocessing

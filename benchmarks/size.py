@@ -7,8 +7,6 @@ tables, `data` 5 with 0.5 GB, and `connections` 2,000 clients with none. `transf
 minutes, three times as long as wait_timeout. --scale multiplies all of these. An operation that fails ends the benchmark.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -7,8 +7,6 @@ data through the endpoint. The order alternates (A B, B A), which cancels a stea
 saves restarts. Writes OUT/sizing.json. A missed target is reported, but is not a failure.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import math
@@ -18,7 +16,7 @@ import statistics
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -162,7 +160,7 @@ def main(arguments: Sequence[str]) -> int:
         return 130
     median = {name: statistics.median(each["transactions"]) for name, each in results.items()}
     ratio = median[PROFILE] / median[TUNED]
-    about = {"date": f"{datetime.now(timezone.utc):%Y-%m-%d}", "machine": describe_machine(), "nodes": options.nodes}
+    about = {"date": f"{datetime.now(UTC):%Y-%m-%d}", "machine": describe_machine(), "nodes": options.nodes}
     result = about | {"gb": options.gb, "configurations": results, "ratio": ratio}
     write_atomic(options.out / "sizing.json", json.dumps(result, indent=1) + "\n")
     rows = [

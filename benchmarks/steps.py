@@ -7,8 +7,6 @@ unmeasured round, and must leave the same files. Ansible uses pipelining and per
 facts. Ansible and pyinfra are installed into a temporary environment.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import statistics

@@ -7,8 +7,6 @@ writer is killed. Clients use the proxy on a node that is not the writer. During
 services are frozen. Writes OUT/stock.json. A missed target is reported, but is not a failure.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Install Debian's unmodified MariaDB, Galera and HAProxy packages on a lab's nodes, outside Docker."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from swarmbook.book.book import Book

@@ -5,8 +5,6 @@ Usage: python -m benchmarks.tables [--repeat 9]
 Runs with and without the cells that have the tag ``state`` alternate on one lab of three nodes.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import statistics

@@ -1,7 +1,5 @@
 """The speed targets, and the bottleneck behind each missed one (pure)."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -15,8 +15,6 @@ commit, and the rounds alternate between the labs.
 Writes OUT/transfers.json after each round. Slow results are not failures.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json
@@ -25,7 +23,7 @@ import statistics
 import sys
 import time
 from collections.abc import Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import yaml
@@ -170,7 +168,7 @@ def main(arguments: Sequence[str]) -> int:
                     rounds.append(measure_round(lab, options.transactions))
                     rounded = {what: round(value, 1) for what, value in rounds[-1].items()}
                     print(f"{turn + 1}. {name}: {json.dumps(rounded)}", flush=True)
-                report = {"date": datetime.now(timezone.utc).strftime("%Y-%m-%d"), "machine": describe_machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings, "against": options.commit, "its_rounds": earlier}  # fmt: skip
+                report = {"date": datetime.now(UTC).strftime("%Y-%m-%d"), "machine": describe_machine(), "gb": options.gb, "transactions": options.transactions, "rounds": timings, "against": options.commit, "its_rounds": earlier}  # fmt: skip
                 write_atomic(options.out / "transfers.json", json.dumps(report, indent=1) + "\n")
     except (SwarmbookError, Failed) as error:
         print(error, file=sys.stderr)

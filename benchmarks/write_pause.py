@@ -1,7 +1,5 @@
 """Measure the longest pause that a client of a three-node lab's endpoint sees. The client reconnects after an error."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

@@ -1,7 +1,5 @@
 """A step that deploys an application stack beside the database. 41_deploy_app.ipynb uses it."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import dataclass

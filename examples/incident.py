@@ -1,7 +1,5 @@
 """Collect and draw the events for incident_timeline.ipynb."""
 
-from __future__ import annotations
-
 import base64
 import html
 import re

@@ -1,7 +1,5 @@
 """The command's entry point. It has few imports, so that it can report why other imports fail."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

@@ -1,7 +1,5 @@
 """Keep the import paths of earlier releases working."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 from collections.abc import Sequence

@@ -9,8 +9,6 @@ Example:
     ...     print(consul.members(book))
 """
 
-from __future__ import annotations
-
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.book.query import Rows, all_parameters, as_frame

@@ -13,8 +13,6 @@ Example:
     ...     print(book.sql("SHOW DATABASES"))
 """
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.book.query import Rows, all_parameters, as_frame, ask_nodes
 from swarmbook.components.galera.agents import serving_writer

@@ -4,8 +4,6 @@ A run imports this module into a kernel before the notebook starts, so importing
 lock.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import json
@@ -266,7 +264,7 @@ def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
         return []
     try:
         cells = json.loads(read_when_saved(notebook))["cells"]
-    except (OSError, ValueError, LookupError):
+    except OSError, ValueError, LookupError:
         # The example commands are optional, so an unreadable notebook is not an error.
         return []
     text = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")

@@ -18,8 +18,6 @@ Example:
     ...     provision.cancel(book)
 """
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.book.query import Rows, as_frame, ask_nodes
 from swarmbook.components.host.overview import DATA_DISK, MACHINE

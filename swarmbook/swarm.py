@@ -14,8 +14,6 @@ Example:
     ...     print(swarm.services(book))
 """
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.book.query import Rows, as_frame, ask_nodes
 from swarmbook.components.swarm.listing import RUNNING_SERVICES, SERVICES, NoManager, ask_manager

@@ -1,7 +1,5 @@
 """Search for secret test values in all the encodings in which they could leak."""
 
-from __future__ import annotations
-
 import base64
 import html
 import json

@@ -1,7 +1,5 @@
 """Configuration for all tests."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

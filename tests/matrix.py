@@ -5,8 +5,6 @@ and lists use the examples below, and a new parameter without an example raises 
 another parameter is a placeholder, such as ``all`` for the row's nodes, so that no row contradicts itself.
 """
 
-from __future__ import annotations
-
 import typing
 from collections.abc import Iterator
 from typing import Any, Literal, get_args, get_origin

@@ -1,7 +1,5 @@
 """Check that code has no side effects, with an audit hook for file writes, processes and sockets."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Skip the tests that this computer cannot run, and summarize what would enable them."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys
@@ -57,7 +55,7 @@ def require_programs(*programs: str) -> None:
             pytest.skip(f"{program} is not installed; run: tools/needs.sh {program}")
 
 
-def _skip_if_a_program_cannot_start() -> Generator[None, None, None]:
+def _skip_if_a_program_cannot_start() -> Generator[None]:
     try:
         return (yield)
     except FileNotFoundError as error:
@@ -72,7 +70,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)
-def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_setup(item: pytest.Item) -> Generator[None]:
     if item.get_closest_marker("linux") or any(item.path.is_relative_to(path) for path in LINUX_ONLY):
         require_linux()
     for marker in item.iter_markers("needs"):
@@ -81,7 +79,7 @@ def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call() -> Generator[None, None, None]:
+def pytest_runtest_call() -> Generator[None]:
     yield from _skip_if_a_program_cannot_start()
 
 

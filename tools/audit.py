@@ -4,8 +4,6 @@ Exit codes: 0 no known vulnerabilities, 1 vulnerabilities found, 3 audit incompl
 skipped every package, so this tool reads its report.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re
@@ -60,7 +58,7 @@ def _run_pip_audit(requirements: Path, *options: str) -> Audit | str:
     process = subprocess.run([*command, "-r", str(requirements)], capture_output=True, text=True, check=False)
     try:
         return read_report(json.loads(process.stdout))
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return (process.stderr.strip().splitlines() or [f"exit code {process.returncode}"])[-1]
 
 

@@ -7,8 +7,6 @@ line that they reach over UDP, because tests kill containers and delete machines
 report. Runs of the same package version add up in coverage-results/, which also gets the report.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -5,8 +5,6 @@
 Usage: python tools/docs.py [--check]     (--check writes nothing, and exits with 1 for a stale page or a broken link)
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

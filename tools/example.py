@@ -6,8 +6,6 @@ Without a run, builds a temporary lab. A given run must still have its cluster's
 for that cluster's secrets. Of several runs, the first supplies the report.
 """
 
-from __future__ import annotations
-
 import argparse
 import html
 import os

@@ -4,8 +4,6 @@ GitHub removes styles, inline SVG and embedded images. Tables and collapsed sect
 images become files.
 """
 
-from __future__ import annotations
-
 import base64
 import html
 import re

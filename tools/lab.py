@@ -1,7 +1,5 @@
 """Temporary labs for benchmarks and drills, driven through the command line and always removed afterwards."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib.metadata
 import os
@@ -209,7 +207,7 @@ def new_lab(nodes: int, source: Path = ROOT) -> Iterator[Lab]:
 def _git(*arguments: str) -> str:
     try:
         return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
 
 

@@ -5,8 +5,6 @@ Usage: python tools/lint_notebooks.py [--parameters] [NOTEBOOK ...]     (default
 With --parameters, the parameters cells are first regenerated from swarmbook.params.
 """
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import json

@@ -6,8 +6,6 @@ Each round runs the whole book on a temporary lab, with the timeouts of params/l
 cores busy. There are no retries: a failed round is a failure, whatever the load.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -3,8 +3,6 @@
 Usage: tools/matrix.py [ROWS [SEED]]     The rows are random; by default three, seeded with today's date.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

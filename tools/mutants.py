@@ -9,8 +9,6 @@ tests that cover its line. Exits with 1 if a mutant survives, which means a miss
 Example: python tools/mutants.py --seed 3 --count 20 swarmbook/state/pki.py
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import concurrent.futures
@@ -151,7 +149,7 @@ def mutants(file: str, source: bytes) -> Iterator[Mutant]:
     for mutant in walk(ast.parse(source)):
         try:
             compile(mutant.apply_to(source), file, "exec")
-        except (SyntaxError, ValueError):  # the mutation is invalid here, for example in a match pattern
+        except SyntaxError, ValueError:  # the mutation is invalid here, for example in a match pattern
             continue
         yield mutant
 

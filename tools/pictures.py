@@ -3,8 +3,6 @@
 Usage: python tools/pictures.py runs/CLUSTER/STAMP
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -9,8 +9,6 @@ tag and ``dist/`` are created only if that succeeds.
 Exit codes: 0 released, 1 a step failed, 2 refused.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os
@@ -23,7 +21,7 @@ import tempfile
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -201,9 +199,7 @@ def release(root: Path, requested: str, named_key: str) -> str:
     match = re.search(r'^version = "(.*)"$', (root / "pyproject.toml").read_text("utf-8"), re.MULTILINE)
     assert match
     version = checked_version(requested, match[1], git("tag", "--list").split())
-    changelog = release_changelog(
-        (root / "CHANGELOG.md").read_text("utf-8"), version, f"{datetime.now(timezone.utc):%Y-%m-%d}"
-    )
+    changelog = release_changelog((root / "CHANGELOG.md").read_text("utf-8"), version, f"{datetime.now(UTC):%Y-%m-%d}")
     key = signing_key(root, named_key)
     with tempfile.TemporaryDirectory(prefix="swarmbook-release-") as folder:
         workspace = Path(folder)

@@ -7,8 +7,6 @@ lost, an outage does not page, a page has no outage, or swarmbook's processes gr
 The lab's nodes also monitor this computer's disk, so do not fill it meanwhile.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import itertools

@@ -6,8 +6,6 @@ It injects the faults, verifies the acknowledged commits on every member, and pr
 run meanwhile.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable

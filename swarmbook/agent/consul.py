@@ -27,7 +27,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -248,7 +248,7 @@ class Registration:
 
 def log(text: str) -> None:
     """Write a line to the container's log."""
-    os.write(2, f"{datetime.now(timezone.utc):%FT%TZ} announce: {text}\n".encode())
+    os.write(2, f"{datetime.now(UTC):%FT%TZ} announce: {text}\n".encode())
 
 
 def _fetch_status(cluster: str) -> dict[str, Any]:

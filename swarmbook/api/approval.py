@@ -1,7 +1,5 @@
 """Prompt for the approval of changes that cost money or destroy data."""
 
-from __future__ import annotations
-
 import socket
 import sys
 

@@ -1,7 +1,5 @@
 """Run one notebook for many inputs, each with its own kernel and record."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import time

@@ -1,7 +1,5 @@
 """The functions ``plan``, ``run``, ``verify``, ``status`` and ``history``. docs/api.md has examples."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import fields

@@ -1,11 +1,9 @@
 """Compare a run with the cluster's records before it starts, and keep its operation recorded until it has finished."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
@@ -234,5 +232,5 @@ class OperationTracker:
 
 
 def _started_now(operation: Operation) -> Operation:
-    since = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
+    since = datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     return replace(operation, user=f"{user()}@{socket.gethostname()}", since=since)

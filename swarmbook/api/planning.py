@@ -1,7 +1,5 @@
 """Decide whether a run needs a plan, and make the plan."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The checks before a run that need no notebook, and that parameter validation does not cover."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -3,11 +3,9 @@
 Imports are inside the functions, because they load the cluster's code or a storage library that many runs never use.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -42,7 +40,7 @@ def cluster_note(params: Params) -> str:
 
 def log_collector(params: Params, folder: Path, console: Console) -> LogCollector:
     """Build the function that collects the nodes' logs into the run's folder after a notebook fails."""
-    began = datetime.now(timezone.utc)
+    began = datetime.now(UTC)
 
     def collect_logs(record: NotebookRecord, stopped: Callable[[], bool]) -> list[str]:
         from swarmbook.book.book import Book

@@ -1,7 +1,5 @@
 """Plans and runs, with their checks and changes as DataFrames."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING

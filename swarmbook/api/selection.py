@@ -1,7 +1,5 @@
 """Select the notebooks and parameters of a run: by number, from a plan, or from an earlier run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Obtain the approval for a run, and then execute its notebooks."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

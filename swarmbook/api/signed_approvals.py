@@ -1,9 +1,7 @@
 """Refuse the signed approvals that have expired or were already used."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
@@ -61,7 +59,7 @@ def _known_uses(params: Params, cluster: Cluster) -> dict[str, str]:
 
 
 def _problem(limits: Limits, uses: Mapping[str, str]) -> str:
-    if limits.expires and datetime.now(timezone.utc) > limits.expires:
+    if limits.expires and datetime.now(UTC) > limits.expires:
         return "it has expired"
     if limits.once and limits.once in uses:
         return f"it was used by {uses[limits.once]}"

@@ -1,7 +1,5 @@
 """Look up an error's cause and fix in the error catalogue."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Extension points through which the runbook core calls cluster-specific code, which the core must not import."""
 
-from __future__ import annotations
-
 import pkgutil
 from typing import Generic, TypeVar
 

@@ -1,7 +1,5 @@
 """Keep keys and secrets out of Git."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Read user-supplied files: detect the encoding, convert line endings, and enforce the size limits."""
 
-from __future__ import annotations
-
 import codecs
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Keep NaN and infinity out of JSON files, because JSON cannot represent them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Lock a folder against other processes and threads on this computer, without creating a lock file."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """Build HTML and SVG, escaping text by default."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Iterable
 

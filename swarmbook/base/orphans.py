@@ -4,8 +4,6 @@ ipykernel also watches its parent, but has a race. If the runner dies before tha
 once PID 1 adopts the kernel. PID 1 never does so if a subreaper adopts orphans, as in a systemd user session.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """A short-lived cache of probe results that the kernels of one run share."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

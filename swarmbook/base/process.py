@@ -1,7 +1,5 @@
 """Control this process: its signal handlers, its limit on open files, and its optional imports."""
 
-from __future__ import annotations
-
 import contextlib
 import resource
 import signal

@@ -1,7 +1,5 @@
 """Mask proxy passwords, which HTTP clients quote in their errors."""
 
-from __future__ import annotations
-
 import os
 import re
 from urllib.parse import unquote

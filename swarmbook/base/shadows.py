@@ -1,7 +1,5 @@
 """Detect files that shadow modules of the standard library."""
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -1,7 +1,5 @@
 """Write to the terminal. This module has few imports, so that it still works when other imports fail."""
 
-from __future__ import annotations
-
 import sys
 
 import click

@@ -1,7 +1,5 @@
 """Require a typed word or an approved plan for changes that cost money or destroy data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from swarmbook.base.errors import ConfirmationMissing

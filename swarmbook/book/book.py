@@ -1,7 +1,5 @@
 """The book: the parameters, cluster and connections that a notebook's steps work on."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

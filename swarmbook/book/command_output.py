@@ -1,7 +1,5 @@
 """The result of ``Book.run``. Import this module late, because pandas is slow to import."""
 
-from __future__ import annotations
-
 import pandas
 
 COLUMNS = ["host", "exit_code", "stdout", "stderr"]

@@ -1,7 +1,5 @@
 """``ensure``: a step that consists of a check command, and a fix command or instructions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Display output in the running notebook."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from swarmbook.base.markup import tag

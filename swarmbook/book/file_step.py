@@ -1,7 +1,5 @@
 """``ensure_file``: a step that keeps a file's content, owner and mode."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import posixpath

@@ -1,7 +1,5 @@
 """The effects of planned steps on the steps after them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from swarmbook.model.plan import PlannedStep

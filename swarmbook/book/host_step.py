@@ -1,7 +1,5 @@
 """The base class of the short step forms, which do the same work on each of several hosts."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterable, Iterator

@@ -1,14 +1,12 @@
 """Lock the nodes, so that only one run changes them at a time."""
 
-from __future__ import annotations
-
 import contextlib
 import getpass
 import hashlib
 import socket
 import uuid
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld
@@ -45,7 +43,7 @@ def lock_nodes(book: Book, what: str) -> Iterator[None]:
     if book.standalone:
         yield
         return
-    since = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
+    since = datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     holder = f"{getpass.getuser()}@{socket.gethostname()}: {what}, since {since}"
     hosts = {host.name: host for host in book.asked}
     folder = _folder_id(book.cluster)

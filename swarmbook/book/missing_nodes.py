@@ -1,7 +1,5 @@
 """Find the nodes that do not respond, so that a command can work with the others."""
 
-from __future__ import annotations
-
 from swarmbook.base.terminal import say
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book

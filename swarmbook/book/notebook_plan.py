@@ -1,7 +1,5 @@
 """Plan a user's notebook by executing its cells with a book that refuses changes."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

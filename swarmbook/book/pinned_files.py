@@ -1,7 +1,5 @@
 """Pin a project's files in a plan, and compare them before the plan is applied."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re
@@ -170,7 +168,7 @@ def _source_of(path: Path) -> list[str]:
         else:
             with path.open(encoding="utf-8", errors="replace") as stream:
                 text = stream.read(_MAX_SHOWN_CHARACTERS + 1)
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError:
         return []
     if len(text) > _MAX_SHOWN_CHARACTERS or is_sql_dump(str(path)):
         return []

@@ -1,7 +1,5 @@
 """Hash the desired state of a user's step, so that a plan covers the state without containing it."""
 
-from __future__ import annotations
-
 import copyreg
 import hashlib
 import json
@@ -25,7 +23,7 @@ def value_digest(value: object, project: str) -> str:
     """
     try:
         return hashlib.sha256(json.dumps(_canonical(value, project)).encode()).hexdigest()
-    except (TypeError, RecursionError):
+    except TypeError, RecursionError:
         return NOT_HASHABLE
 
 

@@ -4,8 +4,6 @@ A step runs the same code whether it is planned or executed. A :class:`PlannedBo
 do not exist yet. Each step states what it assumes about those nodes, and how its changes affect later steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Support for the queries of the modules ``provision``, ``swarm``, ``consul`` and ``galera``."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import inspect

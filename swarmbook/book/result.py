@@ -1,7 +1,5 @@
 """A step's result, and how it is displayed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Probes that several notebooks of a run share."""
 
-from __future__ import annotations
-
 import time
 from typing import TypeVar
 

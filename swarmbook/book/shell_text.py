@@ -3,8 +3,6 @@
 The patterns only refuse or suggest. Whether a host's ``sh`` supports a construct is for that shell to decide.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

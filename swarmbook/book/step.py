@@ -6,8 +6,6 @@ Two more methods serve planning: ``assume`` describes nodes that do not exist ye
 on later steps.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from abc import ABC, abstractmethod

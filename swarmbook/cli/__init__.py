@@ -4,8 +4,6 @@ Exit codes: 0 success, 1 a check failed, 2 the command or a parameter is wrong, 
 130 interrupted.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator, MutableMapping
@@ -138,12 +136,12 @@ class _MainGroup(click.Group):
             # SIGTERM and SIGHUP end a command as Ctrl-C does, so that its cleanup runs.
             with handle_signals():
                 return super().invoke(ctx)
-        except (KeyboardInterrupt, click.Abort):  # click raises Abort for Ctrl-C at a prompt
+        except KeyboardInterrupt, click.Abort:  # click raises Abort for Ctrl-C at a prompt
             say("interrupted", err=True)
             ctx.exit(130)
         except BrokenPipeError:  # the reader has closed the pipe; click exits silently
             raise
-        except (click.exceptions.Exit, click.ClickException):
+        except click.exceptions.Exit, click.ClickException:
             raise
         except Exception as caught:
             if os.environ.get("SWARMBOOK_DEBUG"):

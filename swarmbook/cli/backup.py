@@ -1,7 +1,5 @@
 """The commands `backup`, `archive`, `find-statement` and `restore`."""
 
-from __future__ import annotations
-
 import json
 import sys
 from dataclasses import asdict

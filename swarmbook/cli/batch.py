@@ -1,7 +1,5 @@
 """The command `batch`."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

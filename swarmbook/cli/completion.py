@@ -1,7 +1,5 @@
 """Shell completion of names, from local files only."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable
 

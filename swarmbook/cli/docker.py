@@ -1,7 +1,5 @@
 """The commands `env` and `tunnel`."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shlex

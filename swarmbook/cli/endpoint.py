@@ -1,7 +1,5 @@
 """The commands `endpoint` and `switch-writer`."""
 
-from __future__ import annotations
-
 import json
 
 import click

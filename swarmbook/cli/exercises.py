@@ -1,7 +1,5 @@
 """The commands `challenge` and `grades`."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import sys

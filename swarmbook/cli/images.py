@@ -1,10 +1,8 @@
 """The commands `images` and `prune`."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 import click
@@ -76,7 +74,7 @@ def _images_table(engine: Engine | None, in_use: set[str], cluster: str) -> Tabl
             rows.append(
                 [
                     tag,
-                    datetime.fromtimestamp(image.created, timezone.utc).strftime("%Y-%m-%d %H:%M"),
+                    datetime.fromtimestamp(image.created, UTC).strftime("%Y-%m-%d %H:%M"),
                     f"{image.size >> 20} MiB",
                     image.labels.get(BASE, ""),
                     "yes" if tag in in_use else "",

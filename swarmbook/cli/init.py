@@ -1,7 +1,5 @@
 """The commands `init` and `completion`."""
 
-from __future__ import annotations
-
 import json
 import sys
 import tempfile

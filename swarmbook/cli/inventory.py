@@ -1,7 +1,5 @@
 """The commands `hosts` and `export`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The commands `export-kit`, `import-kit` and `restore-kit`."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

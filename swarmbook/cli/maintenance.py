@@ -1,7 +1,5 @@
 """The commands `drill`, `recover`, `replace`, `roll`, `scale` and `set-aside`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, get_args
 

@@ -1,7 +1,5 @@
 """The commands `metrics`, `alerts`, `prometheus` and `dashboard`."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

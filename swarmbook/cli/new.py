@@ -1,7 +1,5 @@
 """The command `new`."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

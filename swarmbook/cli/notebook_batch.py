@@ -1,7 +1,5 @@
 """The form ``batch NOTEBOOK INPUT...``."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """The options that pass values to a notebook, in swarmbook's and in papermill's forms."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields

@@ -1,7 +1,5 @@
 """papermill's output path, which receives a copy of the executed notebook."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

@@ -1,7 +1,5 @@
 """The commands `audit`, `diff`, `history` and `report`."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

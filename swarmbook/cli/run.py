@@ -1,14 +1,12 @@
 """The commands `run`, `plan`, `approve`, `verify`, `rebuild`, `destroy` and `cancel`."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import sys
 import uuid
 from collections.abc import Callable
 from dataclasses import asdict, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial, wraps
 from pathlib import Path
 from typing import Any
@@ -303,7 +301,7 @@ def approve(
 
     limits = Limits(
         once=uuid.uuid4().hex if once else "",
-        expires=None if expires is None else parse_expiry(expires, datetime.now(timezone.utc)),
+        expires=None if expires is None else parse_expiry(expires, datetime.now(UTC)),
     )
     made = read_plan(file)
     signing = SigningKey(Cluster(made.cluster), signing_key)

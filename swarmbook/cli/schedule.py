@@ -1,7 +1,5 @@
 """The command `schedule`."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

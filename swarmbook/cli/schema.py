@@ -1,7 +1,5 @@
 """The commands `migrate` and `alter`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import Any, get_args

@@ -1,7 +1,5 @@
 """Create a user's project from the shipped files, compare it with them, and upgrade it."""
 
-from __future__ import annotations
-
 import difflib
 import hashlib
 import importlib.metadata
@@ -298,5 +296,5 @@ def _source_lines(path: str, data: bytes) -> list[str]:
                 lines.append(f"# [{cell['cell_type']}] {cell.get('id', '')}")
                 lines += source.splitlines()
         return lines
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         return text.splitlines()

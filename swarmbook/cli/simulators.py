@@ -1,7 +1,5 @@
 """The commands `rehearse` and `lab-hosts`, which simulate cloud instances and your own hosts."""
 
-from __future__ import annotations
-
 import re
 import threading
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The command `standby`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

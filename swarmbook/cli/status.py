@@ -1,7 +1,5 @@
 """The commands `status`, `ls`, `logs`, `params`, `explain`, `ssh` and `scp`."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import os

@@ -1,7 +1,5 @@
 """The command `use`."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Remind the user of newly ordered machines when a step fails outside ``swarmbook run``."""
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder

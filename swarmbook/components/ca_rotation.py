@@ -1,7 +1,5 @@
 """Replace a CA in stages, without an outage."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from swarmbook.book.book import Book

@@ -1,7 +1,5 @@
 """Refuse to install outdated secrets and CAs, and keep the nodes' record of the current ones."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Collection, Iterator, Mapping
 

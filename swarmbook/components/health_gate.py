@@ -1,7 +1,5 @@
 """Wait until the whole cluster is healthy, before a node is taken down."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from swarmbook.base.codes import Code

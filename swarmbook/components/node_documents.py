@@ -4,8 +4,6 @@ A document's file has two lines: an HMAC, and the JSON text. The key is in the c
 node cannot forge a document. The copy with the highest serial number counts. Any majority of the nodes has that copy.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import hmac

@@ -1,7 +1,5 @@
 """Decide what a run does to the cluster's unfinished operations. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The record of the operations that have begun and not finished, and the commands that finish them."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass

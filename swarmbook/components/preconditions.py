@@ -1,7 +1,5 @@
 """Check that earlier phases have run, and name the missing notebook."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TypeVar
 

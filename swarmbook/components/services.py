@@ -1,7 +1,5 @@
 """Gives a :class:`Book` access to the cluster's CAs, Docker Engines and database."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping, Sequence
 from datetime import timedelta

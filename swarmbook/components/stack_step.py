@@ -1,7 +1,5 @@
 """The base class of the steps that deploy the endpoint, monitoring and scheduled backups."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Draw the cluster for the report of a run."""
 
-from __future__ import annotations
-
 from swarmbook.base.markup import Markup, join_markup, tag
 from swarmbook.base.text import format_count, truncate
 from swarmbook.model import states

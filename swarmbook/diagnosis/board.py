@@ -4,8 +4,6 @@ The board updates one cell output, which contains a picture and an equivalent ta
 saved notebook keeps the last state. It is read-only and uses its own connections.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import threading

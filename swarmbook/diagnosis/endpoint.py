@@ -1,7 +1,5 @@
 """Describe the endpoint and each member's role."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.base.text import shell_quoted

@@ -1,7 +1,5 @@
 """Open a cluster on the machines that exist, even while `nodes` differs from the inventory."""
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.diagnosis.problem import Problem, node_problems
 from swarmbook.diagnosis.status import NodeStatus, status

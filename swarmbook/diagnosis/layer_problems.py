@@ -1,7 +1,5 @@
 """Judge the machines, the engines, the swarm, Consul and the services. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.base.catalog import find_entry

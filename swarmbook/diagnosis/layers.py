@@ -1,7 +1,5 @@
 """Ask each node whether the layers below the database work: its services, Consul and the swarm."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Collect logs from all nodes. Read-only."""
 
-from __future__ import annotations
-
 import concurrent.futures
 import re
 import secrets as _random
@@ -9,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from importlib.resources import files
 from pathlib import Path
 from typing import Any
@@ -88,7 +86,7 @@ def parse_since(text: str, now: datetime | None = None) -> datetime:
     """
     if match := re.fullmatch(r"(\d{1,6})\s*([smhd])", text.strip()):
         age = timedelta(seconds=int(match[1]) * {"s": 1, "m": 60, "h": 3600, "d": 86400}[match[2]])
-        return (now or datetime.now(timezone.utc)) - age
+        return (now or datetime.now(UTC)) - age
     try:
         parsed = datetime.fromisoformat(text.strip().replace("Z", "+00:00"))
     except ValueError:
@@ -97,7 +95,7 @@ def parse_since(text: str, now: datetime | None = None) -> datetime:
             wanted="an age (90s, 30m, 2h, 1d) or a time (2026-11-25T02:57:37Z)",
             next="--since 2h",
         ) from None
-    return parsed.astimezone(timezone.utc) if parsed.tzinfo else parsed.replace(tzinfo=timezone.utc)
+    return parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)
 
 
 def format_since(moment: datetime) -> str:
@@ -268,7 +266,7 @@ def collect(
                     [Section("node: does not answer", "", f"{problem}\nprovider status: {state}")],
                     problem,
                 )
-    when = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
+    when = datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     nodes = []
     for name, (sections, problem) in answers.items():
         unresponsive = sections[0].source == "node"

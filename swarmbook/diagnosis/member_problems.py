@@ -1,7 +1,5 @@
 """Judge the members of the database. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from swarmbook.base.codes import Code

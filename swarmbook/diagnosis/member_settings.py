@@ -1,7 +1,5 @@
 """Compare the settings with which the members are running."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 

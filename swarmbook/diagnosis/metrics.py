@@ -1,7 +1,5 @@
 """Export a cluster's status in the Prometheus text format."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

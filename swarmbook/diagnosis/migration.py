@@ -1,7 +1,5 @@
 """Explain why `swarmbook migrate` has left a cluster read-only, and give the next command."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from swarmbook.base.errors import SwarmbookError

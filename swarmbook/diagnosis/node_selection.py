@@ -1,7 +1,5 @@
 """Choose the nodes of a run if a minority of them does not respond."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from swarmbook.base.errors import HostUnreachable

@@ -1,7 +1,5 @@
 """A reason for `swarmbook status` to fail, and the exit code and the text for a list of such reasons."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

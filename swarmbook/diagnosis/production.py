@@ -1,10 +1,8 @@
 """The requirements of `swarmbook verify --production`. To add a requirement, add an entry to ``REQUIREMENTS``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 
 from swarmbook.base.codes import Code
@@ -68,7 +66,7 @@ class Facts:
         self.book = book
         self.params = book.params
         self.verified = verified
-        self.now = datetime.now(timezone.utc)
+        self.now = datetime.now(UTC)
 
     @cached_property
     def servers(self) -> Mapping[str, Server]:
@@ -183,7 +181,7 @@ def _check_deployed(facts: Facts, stack: str, enabled: bool) -> Result:
 def _check_recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> Result:
     if not times:
         return False, "none"
-    return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(timezone.utc):%Y-%m-%d %H:%M} UTC"
+    return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(UTC):%Y-%m-%d %H:%M} UTC"
 
 
 def _check_receivers(facts: Facts, *kinds: str) -> Result:

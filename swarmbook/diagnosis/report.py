@@ -1,7 +1,5 @@
 """Collect everything that `swarmbook status` shows."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass

@@ -1,10 +1,8 @@
 """The latest point that can be restored, from the metrics that the archivers leave on the nodes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
@@ -54,7 +52,7 @@ def describe_restorable(times: Mapping[str, int]) -> str:
         return max(times.get(metric.value, 0) for metric in metrics)
 
     def formatted(second: int) -> str:
-        return format_time(datetime.fromtimestamp(second, timezone.utc))
+        return format_time(datetime.fromtimestamp(second, UTC))
 
     point = latest(BackupMetric.RESTORABLE, BackupMetric.TAKEN, BackupMetric.SCHEDULED)
     if not point:

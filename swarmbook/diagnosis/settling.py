@@ -1,7 +1,5 @@
 """Fix the parameters that depend on the state of the cluster or its repository, before a run is planned."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from swarmbook.book.book import Book

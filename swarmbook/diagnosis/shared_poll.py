@@ -4,8 +4,6 @@ Every open notebook runs a board in its own kernel, and a reader who has worked 
 each board polled separately, the nodes would be queried constantly.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib
@@ -90,7 +88,7 @@ class SharedPoll:
             if not is_private(self._file.parent):
                 return None
             return RenderedPage(**json.loads(self._file.read_text(encoding="utf-8")))
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             return None
 
     @contextlib.contextmanager

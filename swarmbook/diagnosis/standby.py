@@ -1,7 +1,5 @@
 """Detect that `swarmbook standby` or `swarmbook migrate` has left a cluster read-only, and give the next command."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass, replace
 from enum import Enum

@@ -1,7 +1,5 @@
 """A cluster's current state and addresses. Read-only, and tolerant of unreachable nodes."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace

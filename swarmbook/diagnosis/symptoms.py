@@ -1,7 +1,5 @@
 """Pick the relevant lines from the nodes' logs. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ They use the API when a command would expose a secret, for bulk data, and for po
 :mod:`swarmbook.docker.containers` for containers and :mod:`swarmbook.docker.images` for building images.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping

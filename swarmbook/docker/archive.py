@@ -1,7 +1,5 @@
 """Pack files for Docker's build and copy requests."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The Linux capabilities that an engine started from this process could use."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 # The Linux capabilities in bit order (capability.h), limited to those that Docker 20.10 and later know.

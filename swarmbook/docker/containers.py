@@ -1,7 +1,5 @@
 """Manage an engine's containers, networks and volumes."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Read registry credentials from the user's Docker configuration."""
 
-from __future__ import annotations
-
 import shutil
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Find, install or start the control host's Docker Engine."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import platform

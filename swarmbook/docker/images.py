@@ -1,7 +1,5 @@
 """Pull, build, import, list and remove an engine's images."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import io
@@ -10,7 +8,7 @@ import tarfile
 import tempfile
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from swarmbook.base.catalog import code_for_message
@@ -109,7 +107,7 @@ def read_files(engine: Engine, image: str, paths: Sequence[str]) -> dict[str, by
     return archives
 
 
-def export_files(engine: Engine, image: str) -> Generator[bytes, None, None]:
+def export_files(engine: Engine, image: str) -> Generator[bytes]:
     """Yield an image's file system as a tar archive, in chunks, without running the image."""
     with _reader_container(engine, image) as container, engine.query(f"docker export {container[:12]}"):
         yield from engine.client.api.export(container)
@@ -187,7 +185,7 @@ def import_image(
     with engine.request(f"docker load {tag}"), archive.open("rb") as layer:
         while data := layer.read(1 << 20):
             digest.update(data)
-    created = datetime.now(timezone.utc).isoformat()
+    created = datetime.now(UTC).isoformat()
     config = {
         "architecture": architecture or engine.info().architecture,
         "os": "linux",

@@ -1,7 +1,5 @@
 """Identify the control host's own Docker Engine, ignoring one that `swarmbook env` has selected."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Stream images from one engine to others."""
 
-from __future__ import annotations
-
 import contextlib
 import queue
 import threading

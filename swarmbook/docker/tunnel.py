@@ -4,8 +4,6 @@ This needs no client certificate on disk and no TCP access to the engine. Each c
 dial-stdio`` on the node, as Docker's own ``ssh://`` transport does.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Types for the responses of the Docker Engine API."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 These functions use the API, because every user on the node could read the key from a command line.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

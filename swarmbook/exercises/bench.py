@@ -1,7 +1,5 @@
 """Tools for experiments: SQL sessions on chosen members, and faults that end with their ``with`` block."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar, cast

@@ -1,7 +1,5 @@
 """Start, check and reset a challenge. docs/notebooks.md#exercises describes the commands."""
 
-from __future__ import annotations
-
 import contextlib
 import textwrap
 import time

@@ -1,7 +1,5 @@
 """Inject a challenge's fault into a lab, and inspect the lab."""
 
-from __future__ import annotations
-
 import contextlib
 import uuid
 from collections.abc import Callable, Sequence

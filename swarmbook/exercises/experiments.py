@@ -2,8 +2,6 @@
 
 # ruff: noqa: S608 - only the constant name of the database is inserted into statements
 
-from __future__ import annotations
-
 import re
 import threading
 import time

@@ -1,7 +1,5 @@
 """Summarize a folder of learners' run records."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

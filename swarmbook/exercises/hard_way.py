@@ -1,7 +1,5 @@
 """The setup, checks and hints of notebooks/exercises/hard_way.ipynb."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """The challenges as data, a learner's attempt, and how an attempt is scored. Nothing here touches a lab."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import json

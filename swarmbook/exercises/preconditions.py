@@ -1,7 +1,5 @@
 """Check that a cluster is suitable for the "hard way" exercise and the experiments."""
 
-from __future__ import annotations
-
 from swarmbook import Book
 from swarmbook.base.errors import UsageError
 from swarmbook.ssh.hosts import ChangeRefused

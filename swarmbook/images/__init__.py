@@ -1,7 +1,5 @@
 """Build images, and name them by the hashes of their recipe and their content."""
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 import threading
@@ -88,7 +86,9 @@ class Recipe:
 
 def _scheduler_modules() -> list[str]:
     versions = tomllib.loads(files("swarmbook").joinpath("older_pythons.toml").read_text("utf-8"))
-    return [file for file, version in versions["per-file-target-version"].items() if version == "py311" and "*" not in file]
+    return [
+        file for file, version in versions["per-file-target-version"].items() if version == "py311" and "*" not in file
+    ]
 
 
 def _context(name: str) -> dict[str, bytes]:

@@ -1,7 +1,5 @@
 """Base images: pulled from a registry, or bootstrapped from Debian."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

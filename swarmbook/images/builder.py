@@ -1,7 +1,5 @@
 """Check whether the control host can build the nodes' images."""
 
-from __future__ import annotations
-
 import platform
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Record an image's packages in a label."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import io

@@ -1,7 +1,5 @@
 """Labels and name prefixes of the images that swarmbook builds."""
 
-from __future__ import annotations
-
 #: The prefix of every image name, which points to an unreachable registry. Before an engine starts a service's
 #: container, it tries to pull the image from the registry in its name. A name without a registry means Docker Hub,
 #: where anyone could publish an image of that name. Only root can bind port 1 on the node, and nothing listens there.

@@ -1,7 +1,5 @@
 """The control host's proxy and CA certificates, which image builds need in a company network."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import os

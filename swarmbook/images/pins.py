@@ -1,7 +1,5 @@
 """Pin a cluster's images in its folder."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -44,7 +42,7 @@ def _read_pins(folder: Path) -> dict[str, str]:
     try:
         document = json.loads(text)
         return {str(name): str(tag) for name, tag in document["images"].items()}
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         raise WorldError(
             "the file that lists the cluster's images cannot be read",
             where=str(path),

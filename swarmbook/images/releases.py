@@ -1,7 +1,5 @@
 """Chooses the Consul version and where it comes from: HashiCorp's signed release, or Debian 11's package."""
 
-from __future__ import annotations
-
 import contextlib
 import queue
 import tempfile

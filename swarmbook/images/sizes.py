@@ -3,8 +3,6 @@
 dpkg's own sizes are inaccurate: they include the omitted manuals, and exclude the files that a Dockerfile extracted.
 """
 
-from __future__ import annotations
-
 import re
 import tarfile
 import tempfile

@@ -3,8 +3,6 @@
 As in Ansible, a group's variables override those of its parents, and a host's variables override those of its groups.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import re
 from collections import ChainMap, defaultdict

@@ -1,7 +1,5 @@
 """A host as an inventory lists it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Parse YAML and JSON into PyYAML nodes, which keep their line numbers."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

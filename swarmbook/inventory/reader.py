@@ -1,7 +1,5 @@
 """Convert a list of hosts in any supported format to parameters of the generic provider."""
 
-from __future__ import annotations
-
 import fnmatch
 import ipaddress
 import re

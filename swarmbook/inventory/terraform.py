@@ -1,7 +1,5 @@
 """Read hosts from the output of ``tofu output -json`` or ``terraform output -json``."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

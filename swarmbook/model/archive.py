@@ -12,7 +12,7 @@ import bisect
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from swarmbook.model.snapshots import Snapshot, history_id, snapshots_with_tag
@@ -134,9 +134,7 @@ def _parse_segment(name: str, time: datetime, tags: Mapping[str, str]) -> Segmen
     # Version 0.1.0 split a range wherever numbers had no log events. A tag such as 1-5+9-9 is therefore read as the
     # single range from 1 to 9.
     spans = [_parse_span(span) for span in tags.get("numbers", "").split("+") if span]
-    until, since = (
-        datetime.fromtimestamp(int(tags[key]), timezone.utc) if key in tags else None for key in ("until", "since")
-    )
+    until, since = (datetime.fromtimestamp(int(tags[key]), UTC) if key in tags else None for key in ("until", "since"))
     return Segment(
         id=name,
         time=time,

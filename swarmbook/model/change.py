@@ -1,7 +1,5 @@
 """A change that a step is about to make."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

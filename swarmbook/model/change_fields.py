@@ -1,7 +1,5 @@
 """Typed names for the values of a change, which plans and records store as a flat list of strings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar, overload

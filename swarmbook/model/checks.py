@@ -1,7 +1,5 @@
 """A check compares an expected value with an actual one. Tables display checks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, field, replace

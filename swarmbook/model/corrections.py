@@ -1,7 +1,5 @@
 """Name the mode in which the members run: with swarmbook's corrections, or as stock servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from swarmbook.base.text import format_hosts

@@ -1,7 +1,5 @@
 """The images, packages and servers that a run found on each host, with their versions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass

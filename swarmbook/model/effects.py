@@ -3,8 +3,6 @@
 This analysis catches oversights. It is not a sandbox: each step is trusted to do what it declares.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Hash a file so that all clones of a project get the same result."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Check the format version of a file. Older formats are read, and newer ones are refused."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code

@@ -1,7 +1,5 @@
 """The states of machines, engines, the swarm, Consul and Galera members."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import TypeVar
 

@@ -9,8 +9,6 @@ A torn (unfinished) line is left in place. The next append starts a new line, wh
 hash.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib
@@ -22,7 +20,7 @@ import threading
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -149,7 +147,7 @@ class Ledger:
                 ]
             data = bytearray(b"\n" if torn and os.pread(file, 1, size - 1) != b"\n" else b"")
             for event, fields in events:
-                now = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+                now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
                 line = encode_event({**fields, "seq": number, "time": now, "event": event, "prev": previous_hash})
                 data += line + b"\n"
                 number = number + 1
@@ -196,7 +194,7 @@ def _read_chain_end(file: int, size: int) -> tuple[int, str, bool]:
 def _sequence_number(line: bytes) -> int | None:
     try:
         number = json.loads(line)["seq"]
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return None
     return number if isinstance(number, int) else None
 
@@ -328,7 +326,7 @@ def format_of(data: bytes) -> object:
     try:
         run = json.loads(data.partition(b"\n")[0])
         return run["format"] if run["event"] == "run" else None
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return None
 
 
@@ -339,7 +337,7 @@ def _matches_manifest(folder: Path, chain: Chain) -> bool:
         return bool(sealed["ledger"]["head"] == chain.head)
     except FileNotFoundError:
         return True
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return False
 
 
@@ -368,7 +366,7 @@ def _parse_event(raw: bytes, line: int, number: int, previous_hash: str) -> dict
             and event["event"] in EVENTS
             and isinstance(event["time"], str)
         )
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         valid = False
     if not valid:
         raise BrokenChain(f"line {line} was changed: it is not in the format that swarmbook writes")

@@ -3,8 +3,6 @@
 These names come from swarmbook itself, so they cannot leak a secret. A secret must not equal any of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from swarmbook.base.codes import Code

@@ -3,8 +3,6 @@
 A notebook is identified by a *reference*: its number, or if it has none, its path relative to the project folder.
 """
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import difflib
@@ -405,7 +403,7 @@ def _built_in_cells(path: Path) -> list[Cell]:
             for number, cell in enumerate(json.loads(read_when_saved(path))["cells"], 1)
             if cell["cell_type"] == "code"
         ]
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError:
         return []  # the run reports an unreadable notebook
     parsed = []
     for number, source, tags in cells:
@@ -495,7 +493,7 @@ def _parse_declaration(statement: ast.stmt) -> tuple[str, DeclaredParameter]:
             raise ValueError("the parameters cell may contain only imports and lines of the form NAME: TYPE = DEFAULT")
     try:
         default = ast.literal_eval(value)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise ValueError(f"the default of {name} must be a constant") from None
     written = written or ("list[str]" if isinstance(default, list) else type(default).__name__)
     if written.startswith("Literal["):

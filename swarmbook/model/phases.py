@@ -3,8 +3,6 @@
 To add a built-in phase, add an entry below, a folder or file in ``swarmbook/phases``, and the notebook.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 

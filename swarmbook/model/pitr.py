@@ -6,7 +6,7 @@ import math
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from enum import Enum
 from functools import cached_property
 
@@ -64,7 +64,7 @@ class RecoveryTarget:
 
 def format_time(when: datetime) -> str:
     """Format a time for the user."""
-    return when.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
+    return when.astimezone(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 def parse_target(text: str) -> RecoveryTarget:
@@ -94,7 +94,7 @@ def parse_target(text: str) -> RecoveryTarget:
     year, month, day, hour, minute, second = map(int, parts)
     zone = timezone(timedelta(hours=int(hours), minutes=int(minutes)) * (-1 if sign == "-" else 1))
     try:
-        return RecoveryTarget(datetime(year, month, day, hour, minute, second, tzinfo=zone).astimezone(timezone.utc))
+        return RecoveryTarget(datetime(year, month, day, hour, minute, second, tzinfo=zone).astimezone(UTC))
     except OverflowError:
         raise ValueError("the year is out of range") from None
 
@@ -199,7 +199,7 @@ class Coverage:
     def earliest(self) -> str:
         """The earliest target that can be restored, which is the backup itself."""
         return self._format_target(
-            datetime.fromtimestamp(math.ceil(self.base.completed_at.timestamp()), timezone.utc), self.number
+            datetime.fromtimestamp(math.ceil(self.base.completed_at.timestamp()), UTC), self.number
         )
 
     @property
@@ -360,9 +360,7 @@ def _plan_to_indexed_time(
     number = last_seqno_before(index, second)
     if number is None:
         earlier = max((last for _, last in index.values() if last < second), default=None)
-        return Refusal(
-            Obstacle.UNRECORDED, format_time(datetime.fromtimestamp(earlier, timezone.utc)) if earlier else ""
-        )
+        return Refusal(Obstacle.UNRECORDED, format_time(datetime.fromtimestamp(earlier, UTC)) if earlier else "")
     own = [coverage for coverage in coverages if coverage.base.history == history]
     usable = [coverage for coverage in own if coverage.number <= number and coverage.base.completed_at <= at]
     # Fall back to a backup that ended after the target time, if its last transaction number shows that it has no later

@@ -5,8 +5,6 @@ state and parameters give the same digest. Nodes that do not exist yet are *assu
 be planned until a service runs again is marked *unknown*, and is not allowed to make changes when the plan is applied.
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Find and classify the files that a user's notebook could load."""
 
-from __future__ import annotations
-
 import fnmatch
 import os
 import re
@@ -191,6 +189,6 @@ def _ignored_by_git(top: str) -> set[str]:
     options = ["-z", "--others", "--ignored", "--directory", "--exclude-per-directory=.gitignore"]
     try:
         listing = subprocess.run(["git", "-C", top, "ls-files", *options], capture_output=True, timeout=60, check=True)
-    except (OSError, subprocess.SubprocessError):  # there is no git, or no repository
+    except OSError, subprocess.SubprocessError:  # there is no git, or no repository
         return set()
     return {os.path.normpath(os.path.join(top, name)) for name in os.fsdecode(listing.stdout).split("\0") if name}

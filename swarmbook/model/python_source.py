@@ -1,7 +1,5 @@
 """Parse the Python code of a cell or a module."""
 
-from __future__ import annotations
-
 import ast
 import threading
 import warnings

@@ -1,7 +1,5 @@
 """The data model of a recorded run. Reports, comparisons and resumed runs all read it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

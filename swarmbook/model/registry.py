@@ -1,7 +1,5 @@
 """Types and lookups for the built-in phases. The table of phases is in ``phases.py``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum

@@ -4,8 +4,6 @@ The source and the screen use titles. JSON output and run records identify a che
 release 0.1.0. A user's own checks never pass through this module.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Locate the project folder and the current run's folder."""
 
-from __future__ import annotations
-
 import os
 import stat
 from dataclasses import dataclass

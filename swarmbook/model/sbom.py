@@ -3,8 +3,6 @@
 The document is deterministic: the same components give the same bytes, its serial number included.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -3,8 +3,6 @@
 They are recognized by their text. With ``read_only=True`` in the cells, an edited command would stay trusted.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Mapping

@@ -11,7 +11,7 @@ import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from itertools import pairwise
 from typing import Any
 
@@ -222,7 +222,7 @@ def _parse_time(text: str) -> datetime:
     offset = timedelta(hours=int(hours or 0), minutes=int(minutes or 0)) * (-1 if sign == "-" else 1)
     year, month, day, hour, minute, second = map(int, parts)
     local = datetime(year, month, day, hour, minute, second, int((fraction or "0").ljust(6, "0")), timezone(offset))
-    return local.astimezone(timezone.utc)
+    return local.astimezone(UTC)
 
 
 def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:

@@ -1,7 +1,5 @@
 """Find the literal passwords in a cell's source."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping

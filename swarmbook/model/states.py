@@ -1,7 +1,5 @@
 """The states of a cell, a notebook or a run."""
 
-from __future__ import annotations
-
 PENDING = "pending"
 RUNNING = "running"
 COMPLETED = "completed"

@@ -5,8 +5,6 @@ hosts is stored once. A long command is truncated, because the ledger has its fu
 read-only step stores no commands and no times, so two executions on the same cluster produce the same data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

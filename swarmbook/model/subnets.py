@@ -1,7 +1,5 @@
 """Find conflicts between the cluster's subnets and the networks that the nodes use. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """The requests that the control host has sent to each host, by step."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -4,8 +4,6 @@
 byte could therefore block the caller forever.
 """
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """A local socket server that runs for the duration of a ``with`` block."""
 
-from __future__ import annotations
-
 import contextlib
 import socketserver
 import sys

@@ -1,7 +1,5 @@
 """Open SQL connections that record their statements. No other module opens one."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

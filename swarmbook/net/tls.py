@@ -4,8 +4,6 @@ Tunnels and published ports make every node appear at 127.0.0.1, so a certificat
 any node.
 """
 
-from __future__ import annotations
-
 import ssl
 import tempfile
 from pathlib import Path

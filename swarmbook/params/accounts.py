@@ -1,7 +1,5 @@
 """Parse the declared databases, users and grants."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Compare a value with the annotation of a plain notebook's parameter. papermill itself ignores annotations."""
 
-from __future__ import annotations
-
 import ast
 import contextlib
 from typing import Any
@@ -17,7 +15,7 @@ def literal_choices(annotation: str) -> list[Any]:
             return []
         try:
             values = ast.literal_eval(alternative.slice)
-        except (ValueError, TypeError):  # for example, the member of an enum
+        except ValueError, TypeError:  # for example, the member of an enum
             return []
         choices += values if isinstance(values, tuple) else [values]
     return choices

@@ -1,7 +1,5 @@
 """Validate combinations of parameters."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Convert a spreadsheet's cell to the type of a notebook's parameter."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from typing import Any

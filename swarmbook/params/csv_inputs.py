@@ -1,7 +1,5 @@
 """Read the inputs of a batch from a table that a spreadsheet has exported."""
 
-from __future__ import annotations
-
 import contextlib
 import csv
 import re

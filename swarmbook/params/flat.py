@@ -1,7 +1,5 @@
 """Parse a flat YAML mapping, keeping the line number of each key."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

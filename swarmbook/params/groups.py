@@ -1,7 +1,5 @@
 """Group the parameters by topic, for the command line and the manual."""
 
-from __future__ import annotations
-
 from swarmbook.params.schema import Params
 
 #: Maps each topic to the prefixes of its parameters' names. All other parameters belong to "Cluster".

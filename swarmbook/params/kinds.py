@@ -5,8 +5,6 @@ wherever they are used, as a second line of defence. pydantic evaluates the patt
 which ``$`` matches only at the end of the text, and not before a final newline as in Python.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from typing import Annotated, Any, Literal

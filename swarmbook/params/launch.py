@@ -3,8 +3,6 @@
 These options are stored among the parameters, so that a plan shows and fixes them, and a resumed run keeps them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

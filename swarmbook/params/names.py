@@ -1,7 +1,5 @@
 """Adapt the example commands in notebooks to the user's cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Find the secrets among the parameters of a user's notebook."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any

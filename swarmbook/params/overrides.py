@@ -1,7 +1,5 @@
 """Parse ``NAME=VALUE`` overrides."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, get_origin
 

@@ -4,8 +4,6 @@ papermill injects the values below the cell with the tag ``parameters``, or at t
 defaults in any later cell then replace the injected values.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Sequence

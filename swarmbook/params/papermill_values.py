@@ -1,7 +1,5 @@
 """Read the YAML of the options ``-f`` and ``-y``, with the same results as papermill."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

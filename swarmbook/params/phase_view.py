@@ -1,7 +1,5 @@
 """Restrict a phase to the parameters that it declares."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from pydantic import BaseModel

@@ -1,7 +1,5 @@
 """Load parameters from a file, a notebook cell or a record, and report all mistakes at once."""
 
-from __future__ import annotations
-
 import difflib
 import json
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

@@ -5,8 +5,6 @@ wrong types, duplicate keys and contradictory values are all reported at once, e
 parameter never holds a secret, only a reference to one (see :mod:`swarmbook.base.secrets`).
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal, cast
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationInfo, field_validator

@@ -1,7 +1,5 @@
 """Decide which MariaDB settings the operator may set."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Complete the parameters of a run that has no cluster."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import unicodedata

@@ -5,8 +5,6 @@ parameters in the same mapping as the built-in parameters. A notebook's paramete
 name or value could be mistaken for a built-in parameter or default.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Convert the 2016 walkthrough's ``swarm.conf`` to parameters, without executing it."""
 
-from __future__ import annotations
-
 import re
 from collections import ChainMap, deque
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Derive parameters that omit some nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from swarmbook.base.errors import UsageError

@@ -1,7 +1,5 @@
 """Phase 05: check that containers resolve names through their node's Consul agent."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from swarmbook.book.book import Book

@@ -3,8 +3,6 @@
 These cells are not steps. They report a problem instead of raising it, so they cannot fail a run.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

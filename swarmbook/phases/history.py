@@ -3,8 +3,6 @@
 Released notebooks import this module as ``history``, so it keeps that name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

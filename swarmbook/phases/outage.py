@@ -1,7 +1,5 @@
 """Stop Docker on one node of a lab, and start it again. Notebook 08 does this only in an interactive session."""
 
-from __future__ import annotations
-
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.probe_cache import invalidate
 from swarmbook.base.wait import wait_for

@@ -1,7 +1,5 @@
 """Build a run's plan from the plans of all its steps, in order. Nothing is changed."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 from collections.abc import Sequence

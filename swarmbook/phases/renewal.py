@@ -5,14 +5,12 @@ after expiry, because a restarted Consul agent or Galera member rejects peers wi
 expiry, all agents and members first receive new certificates while they keep running.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from swarmbook.base.errors import WaitTimeout
@@ -175,7 +173,7 @@ done | as members""",
         if agent := "".join(facts["agent"]):
             found[CertificateHolder(AGENT)] = expiry_of(base64.b64decode(agent, validate=True))
         for folder, end, renewed in (each.split(" ") for each in facts["members"] if each):
-            expiries = [datetime.fromtimestamp(number(end, 1 << 40), timezone.utc)]
+            expiries = [datetime.fromtimestamp(number(end, 1 << 40), UTC)]
             expiries += [expiry_of(base64.b64decode(renewed, validate=True))] if renewed else []
             found[_holder_of_folder(folder, data_path)] = max(expiries)
         return found
@@ -192,7 +190,7 @@ def _holder_of_folder(folder: str, data_path: str) -> CertificateHolder:
 
 
 def _expired_holders(expiries: ExpiryDates) -> Sequence[CertificateHolder]:
-    return [holder for holder, end in expiries.items() if end < datetime.now(timezone.utc) + EXPIRY_MARGIN]
+    return [holder for holder, end in expiries.items() if end < datetime.now(UTC) + EXPIRY_MARGIN]
 
 
 def _holder_name(host: str, holder: CertificateHolder) -> str:

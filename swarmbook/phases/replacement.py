@@ -1,7 +1,5 @@
 """Phase 23: discard a machine, so that a new one can take its name."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Phase 11: deploy the schedulers that back up and archive from inside the cluster."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -215,7 +213,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
     def wait(self, book: Book) -> None:
         try:
             self._wait_for_backup(book)
-        except (OutOfOrder, WaitTimeout):
+        except OutOfOrder, WaitTimeout:
             # Otherwise `verify` warns.
             if book.params.backup_required:
                 raise

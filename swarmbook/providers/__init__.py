@@ -1,7 +1,5 @@
 """Providers create and remove machines."""
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from swarmbook.base.errors import UsageError

@@ -1,7 +1,5 @@
 """Wait until cloud instances run and accept SSH logins."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from typing import Any

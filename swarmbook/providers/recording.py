@@ -1,7 +1,5 @@
 """Record the calls of a cloud's API as the equivalent commands of its command-line tool."""
 
-from __future__ import annotations
-
 from swarmbook.model.command import Excerpt, Via
 from swarmbook.model.transcript import Request
 

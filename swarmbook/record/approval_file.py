@@ -4,13 +4,11 @@ The file has one line of JSON with the time and the limits, and then an SSH sign
 In releases up to 0.4.0, the line has no time, and an approval without limits has no such line.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from swarmbook.base.errors import UsageError
@@ -52,7 +50,7 @@ class Limits:
             data = json.loads(content.partition(b"\n")[0])
             once = bytes.fromhex(data["once"]).hex()
             return cls(once, expires=_parse_time(data["expires"]), signed=_parse_time(data.get("signed")))
-        except (ValueError, LookupError, TypeError, OverflowError, RecursionError):
+        except ValueError, LookupError, TypeError, OverflowError, RecursionError:
             return cls()
 
     def describe(self) -> list[str]:
@@ -64,7 +62,7 @@ class Limits:
 
 
 def _parse_time(text: str | None) -> datetime | None:
-    return datetime.fromisoformat(text).astimezone(timezone.utc) if text else None
+    return datetime.fromisoformat(text).astimezone(UTC) if text else None
 
 
 @dataclass(frozen=True)
@@ -107,8 +105,8 @@ def parse_expiry(text: str, now: datetime) -> datetime:
             expires = datetime.fromisoformat(text.replace("Z", "+00:00"))
         else:
             expires = datetime.strptime(f"{text} 23:59:59Z", "%Y-%m-%d %H:%M:%S%z")
-        expires = expires.replace(tzinfo=expires.tzinfo or timezone.utc, microsecond=0).astimezone(timezone.utc)
-    except (ValueError, OverflowError):
+        expires = expires.replace(tzinfo=expires.tzinfo or UTC, microsecond=0).astimezone(UTC)
+    except ValueError, OverflowError:
         raise UsageError("the expiry is invalid", seen=text, next=advice) from None
     if expires <= now:
         raise UsageError("the expiry is in the past", seen=text, next=advice)

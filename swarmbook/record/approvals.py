@@ -1,12 +1,10 @@
 """Create, record and audit a second person's signature on a plan."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Sequence
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from swarmbook.base.codes import Code
@@ -41,7 +39,7 @@ def sign_approval(file: Path, plan: Plan, signing: SigningKey, limits: Limits) -
     Raises:
         UsageError: No personal key is available, or it cannot sign.
     """
-    limits = replace(limits, signed=datetime.now(timezone.utc).replace(microsecond=0))
+    limits = replace(limits, signed=datetime.now(UTC).replace(microsecond=0))
     try:
         if not signing.is_personal:
             raise CannotSign("no personal key was given, and the cluster's key is shared by all operators")
@@ -155,7 +153,7 @@ def audit_approvals(record: Record, operator: SignatureInfo, policy: Policy) -> 
     plan = (record.folder / FILE).read_bytes() if files else b""
     if files and (record.plan is None or record.plan.digest != DIGEST_PREFIX + hashlib.sha256(plan).hexdigest()):
         raise AuditMismatch(f"{FILE} is not the plan that the ledger names")
-    began = datetime.fromtimestamp(record.began, timezone.utc)
+    began = datetime.fromtimestamp(record.began, UTC)
     lines = []
     independent = False
     for path in files:

@@ -1,11 +1,9 @@
 """Audit a run's folder offline, and name the first mismatch."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from dataclasses import asdict, dataclass, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -262,7 +260,7 @@ def _parse_manifest(folder: Path, raw: bytes) -> dict[str, Any]:
         if is_signed:
             raise AuditMismatch(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes") from None
         raise AuditMismatch(f"{manifest.FILE} is truncated, or not JSON: {error}", EXIT_UNREADABLE) from None
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         valid = False
     if not valid:
         raise AuditMismatch(f"{manifest.FILE} was changed: it is not in the format that swarmbook writes")
@@ -383,7 +381,7 @@ def _load_json(folder: Path, name: str) -> dict[str, Any]:
         data = json.loads((folder / name).read_bytes())
     except FileNotFoundError:
         raise AuditMismatch(f"{name} is missing, though the ledger reports it") from None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise AuditMismatch(f"{name} is not JSON") from None
     if not isinstance(data, dict):
         raise AuditMismatch(f"{name} is not in the format that swarmbook writes")
@@ -419,7 +417,7 @@ def _record_matching_its_files(folder: Path, chain: Chain) -> Record:
             raise AuditMismatch(
                 f"summary.json: {join_with_verb(sorted(reported), 'is', 'are')} missing, though the ledger reports it"
             )
-    except (LookupError, TypeError, ValueError, AttributeError):
+    except LookupError, TypeError, ValueError, AttributeError:
         raise AuditMismatch(
             "summary.json, a notebook or the ledger is not in the format that swarmbook writes"
         ) from None
@@ -433,12 +431,12 @@ def _identify_signer(
     cluster = policy.cluster or manifest_data["cluster"]
     trusted = {} if policy.trusted_keys is None else policy.trusted_keys
     try:
-        when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=timezone.utc)
+        when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=UTC)
         # _check_signature has verified that this key signed the manifest.
         verdict = trusted.get((cluster, manifest_data["signer"])) or verify(
             raw, signature=folder / manifest.SIGNATURE, signers=policy.signers, when=when, cluster=cluster
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise AuditMismatch(f"{ledger.FILE}: the final event has no timestamp") from None
     except WorldError as error:
         raise AuditMismatch(

@@ -1,7 +1,5 @@
 """Audit all runs of a cluster, and check that none is missing, added or reordered."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -118,7 +116,7 @@ def _read_intact_chain(run: Path) -> Chain | None:
     """Return a run's ledger; None if it is unreadable or its hash chain is broken."""
     try:
         return read_chain((run / ledger.FILE).read_bytes())
-    except (OSError, BrokenChain):
+    except OSError, BrokenChain:
         return None
 
 

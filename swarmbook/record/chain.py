@@ -7,8 +7,6 @@ Runs can overlap, so the links branch and merge like git commits. A ledger's fir
 ``stored``   the latest runs of other computers in the store
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping
@@ -71,7 +69,7 @@ def read_header(folder: Path) -> dict[str, Any]:
     try:
         with (folder / ledger.FILE).open("rb") as stream:
             header = json.loads(stream.readline())
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return {}
     return header if isinstance(header, dict) else {}
 

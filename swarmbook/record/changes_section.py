@@ -1,7 +1,5 @@
 """The tables of changes in a report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from swarmbook.base.markup import Markup, join_markup, tag

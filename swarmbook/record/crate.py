@@ -5,12 +5,10 @@ File hashes are left to the manifest, which also covers this file. See https://w
 https://w3id.org/ro/wfrun/process/0.5.
 """
 
-from __future__ import annotations
-
 import json
 import mimetypes
 from collections.abc import Iterator, Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -198,7 +196,7 @@ def _start_and_end_times(began: float, seconds: float) -> Entity:
 
 
 def _iso_time(seconds: float) -> str:
-    return datetime.fromtimestamp(seconds, timezone.utc).isoformat(timespec="seconds")
+    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec="seconds")
 
 
 def _reference(id: str) -> Entity:

@@ -1,7 +1,5 @@
 """Compare the checks and parameters of two runs."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping

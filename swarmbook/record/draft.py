@@ -1,7 +1,5 @@
 """Sign a record repeatedly while it grows."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

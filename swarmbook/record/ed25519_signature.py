@@ -1,7 +1,5 @@
 """Verify the most common kind of SSH signature without starting ssh-keygen. The format is in OpenSSH's PROTOCOL.sshsig."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 

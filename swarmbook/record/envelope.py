@@ -5,8 +5,6 @@ dependencies are the deployed software, the notebooks and the Python packages. S
 https://slsa.dev/spec/v1.0/provenance and https://github.com/secure-systems-lab/dsse/blob/master/protocol.md.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
@@ -169,7 +167,7 @@ def check(folder: Path, raw: bytes, manifest: Mapping[str, Any], key: str) -> st
         run_id = document["predicate"]["runDetails"]["metadata"]["invocationId"]
     except InvalidSignature:
         raise _invalid_envelope_error("its signature does not match its payload") from None
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError:
         raise _invalid_envelope_error("it is not in the format that swarmbook writes") from None
     if run_id != manifest["run"]:
         raise _invalid_envelope_error(f"it belongs to a different run: {run_id}")

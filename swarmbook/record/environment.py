@@ -1,7 +1,5 @@
 """Record a run's Python environment as a bill of materials."""
 
-from __future__ import annotations
-
 import json
 import platform
 import sys

@@ -1,7 +1,5 @@
 """Write a run's ledger, manifest and signature."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json
@@ -85,7 +83,7 @@ def _git_state(root: Path) -> dict[str, Any] | None:
 
     try:
         return {"commit": git("rev-parse", "HEAD"), "dirty": bool(git("status", "--porcelain", "--", "."))}
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         # Git is not installed, or the repository is missing or belongs to another user.
         return None
 
@@ -169,7 +167,7 @@ class RunRecorder:
             nodes = self.cluster.nodes if self.cluster else []
             if self.cluster:
                 self.cluster.register_secrets()  # mask the secrets that were generated since the last call
-        except (SwarmbookError, OSError):
+        except SwarmbookError, OSError:
             return {}
         current = {
             "host_keys": {node.name: node.host_key for node in nodes},
@@ -246,7 +244,7 @@ class RunRecorder:
         cluster = self.signing.cluster
         try:
             return listed_name(self.signing.public(), plan_signers(cluster.root, cluster.name))
-        except (CannotSign, SwarmbookError, OSError):  # the report then shows only the login
+        except CannotSign, SwarmbookError, OSError:  # the report then shows only the login
             return ""
 
     def _save_kernel_report(self) -> dict[str, Any]:

@@ -1,7 +1,5 @@
 """Generate the index pages of runs and clusters."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 
@@ -68,7 +66,7 @@ def _run_row(folder: Path, prefix: str = "") -> tuple[str, list[object]]:
         status = str(summary["status"])
         seconds = float(summary["seconds"])
         changes = int(summary["changes"])
-    except (OSError, ValueError, LookupError, TypeError, AttributeError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError:
         summary = {}
         chapters = []
         status = states.RUNNING

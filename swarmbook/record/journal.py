@@ -5,8 +5,6 @@ journal to tell a run that was killed on this computer from a forged run folder,
 deleted.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

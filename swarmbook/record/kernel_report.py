@@ -1,7 +1,5 @@
 """Record the interpreter, packages and local modules that a notebook's kernel reports."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

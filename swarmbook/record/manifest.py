@@ -1,7 +1,5 @@
 """The signed manifest, which holds the hash of every file in a run's folder and of the ledger's last line."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re
@@ -78,7 +76,7 @@ def _listed_names(folder: Path) -> set[str]:
         return {entry["path"] for entry in json.loads((folder / FILE).read_bytes())["files"]}
     except FileNotFoundError:
         return set(files_to_sign(folder))
-    except (OSError, ValueError, LookupError, TypeError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, RecursionError:
         return set()  # the audit reports a damaged manifest
 
 

@@ -1,7 +1,5 @@
 """The exception that carries an audit's first mismatch."""
 
-from __future__ import annotations
-
 from swarmbook.base.codes import Code
 
 #: An audit's exit codes for a mismatch, an unreadable run, and an intact but untrusted run.

@@ -1,7 +1,5 @@
 """Render an executed notebook as a self-contained HTML page."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

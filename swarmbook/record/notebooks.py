@@ -1,7 +1,5 @@
 """Read a notebook's steps, parameters and outputs."""
 
-from __future__ import annotations
-
 import ast
 import os
 import re
@@ -55,7 +53,7 @@ def read_executed_notebook(path: Path) -> Any:
         # Skip schema validation, which makes reading 10 times slower.
         nb = nbformat.v4.reads_json(path.read_text("utf-8"))
         return nb if isinstance(nb.get("cells"), list) else None
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError:
         return None
 
 

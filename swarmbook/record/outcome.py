@@ -1,7 +1,5 @@
 """Fingerprint a run's failures, so that a repeated failure is reported once."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from swarmbook.base.errors import SwarmbookError

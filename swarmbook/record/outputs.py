@@ -1,7 +1,5 @@
 """The files that a notebook writes into its run's record."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 from pathlib import Path

@@ -1,11 +1,9 @@
 """The layout, tables and labels that all record pages share."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from importlib.resources import files
 from typing import Any
 
@@ -84,7 +82,7 @@ def code(text: object) -> Markup:
 
 def format_utc(timestamp: float) -> str:
     """Format a timestamp as a UTC date and time."""
-    return datetime.fromtimestamp(timestamp, timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC") if timestamp else "unknown"
+    return datetime.fromtimestamp(timestamp, UTC).strftime("%Y-%m-%d %H:%M:%S UTC") if timestamp else "unknown"
 
 
 def format_duration(seconds: float) -> str:

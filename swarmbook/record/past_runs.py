@@ -1,13 +1,11 @@
 """The audited history of all runs in a project."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from pathlib import Path
 
 from swarmbook.base.codes import Code
@@ -189,7 +187,7 @@ def _store_of(folder: Path) -> str:
 
 
 def _audited_entry(folder: Path, order_problem: str, policy: Policy) -> Entry:
-    started = datetime.fromtimestamp(0, timezone.utc)
+    started = datetime.fromtimestamp(0, UTC)
     with contextlib.suppress(ValueError):
         started = datetime.strptime(folder.name[:20], "%Y-%m-%dT%H-%M-%S%z")
     entry = Entry(started, folder=folder, cluster=folder.parent.name)
@@ -214,7 +212,7 @@ def _audited_entry(folder: Path, order_problem: str, policy: Policy) -> Entry:
             return entry
     return replace(
         entry,
-        started=datetime.fromtimestamp(record.began, timezone.utc) if integrity == VERIFIED else started,
+        started=datetime.fromtimestamp(record.began, UTC) if integrity == VERIFIED else started,
         operator=record.operator,
         notebooks=" ".join(chapter.number for chapter in record.reached),
         status=record.status,
@@ -244,7 +242,7 @@ def _approvers(folder: Path, when: datetime, signers: Sequence[Path]) -> Iterato
     for path in recorded_approvals(folder):
         try:
             verdict = read_approval(path, (folder / PLAN_FILE).read_bytes(), signers, when).signer
-        except (BadSignature, SwarmbookError, OSError):
+        except BadSignature, SwarmbookError, OSError:
             yield "unverified signature"
         else:
             yield verdict.principal or verdict.key

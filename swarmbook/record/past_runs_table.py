@@ -1,13 +1,11 @@
 """Render the history for a terminal, a spreadsheet or a browser."""
 
-from __future__ import annotations
-
 import csv
 import io
 import os
 import re
 from collections.abc import Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
@@ -85,7 +83,9 @@ def past_runs_html(entries: Sequence[Entry], period: str, folder: Path) -> str:
         rows.append(("" if good else "bad", [link, f"{name}: {notebooks}".rstrip(": "), *middle, listed, state]))
     columns = ("time (UTC)", "notebooks", "operator", "approver", "reason", "result", "changes", "record")
     bad = sum(entry.integrity != VERIFIED for entry in entries)
-    summary = f"{format_count(len(entries), 'run')}, {bad} not verified. Audited on {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC."
+    summary = (
+        f"{format_count(len(entries), 'run')}, {bad} not verified. Audited on {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
+    )
     title = f"History of runs {period}".strip()
     return page.html_page(title, tag("main", tag("h1", title), tag("p", summary), page.table(columns, rows)))
 

@@ -4,8 +4,6 @@ Unlike the pictures in ``drawing``, the timeline is part of the page: it scales 
 colours.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

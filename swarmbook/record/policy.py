@@ -3,8 +3,6 @@
 The policy comes from the auditor and from the folder's location, and never from the record under audit.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass

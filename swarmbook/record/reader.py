@@ -3,13 +3,11 @@
 The ledger takes precedence. Without a ledger, the same information is read from the summary and the notebooks' outputs.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -132,7 +130,7 @@ def _parse_json_lines(text: str) -> Iterable[dict[str, Any]]:
     for line in text.splitlines():
         try:
             data = json.loads(line)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             continue
         if isinstance(data, dict):
             yield data
@@ -141,7 +139,7 @@ def _parse_json_lines(text: str) -> Iterable[dict[str, Any]]:
 def _read_json_object(path: Path) -> dict[str, Any]:
     try:
         data = json.loads(path.read_text(encoding="utf-8"))
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return {}
     return data if isinstance(data, dict) else {}
 
@@ -151,7 +149,7 @@ def _parse_time(text: Any) -> float:
         parsed = datetime.fromisoformat(str(text).replace("Z", "+00:00"))
     except ValueError:
         return 0.0
-    return (parsed if parsed.tzinfo else parsed.replace(tzinfo=timezone.utc)).timestamp()
+    return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()
 
 
 # -- the ledger --------------------------------------------------------------------------------------------------------

@@ -1,7 +1,5 @@
 """Write a run's report as one self-contained HTML file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

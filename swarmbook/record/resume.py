@@ -1,7 +1,5 @@
 """Resume an earlier run, verifying its completed notebooks again."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

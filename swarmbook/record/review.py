@@ -1,7 +1,5 @@
 """Show an approver the parameters and the code that a plan will run."""
 
-from __future__ import annotations
-
 import contextlib
 import difflib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Convert a notebook's HTML, Markdown and formulas to HTML that runs no script."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Callable, Mapping, Sequence

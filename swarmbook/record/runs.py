@@ -1,10 +1,8 @@
 """List a cluster's run folders in order."""
 
-from __future__ import annotations
-
 import json
 import re
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from swarmbook.model import ledger
@@ -53,7 +51,7 @@ def _reached_notebooks(folder: Path) -> set[str]:
         return {
             str(chapter["number"]) for chapter in summary["chapters"] if chapter["status"] not in NOT_STARTED_STATES
         }
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return set()
 
 
@@ -62,7 +60,7 @@ def create_run_folder(parent: Path, *, shared: bool = False) -> Path:
 
     With ``shared``, the name includes the microseconds, because another computer may start a run in the same second.
     """
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     stamp = now.strftime("%Y-%m-%dT%H-%M-%SZ")
     if shared:
         suffixes = [f"-{now.microsecond + offset:06}" for offset in range(100)]

@@ -1,7 +1,5 @@
 """Find the runs that were removed from a cluster's history, or added to it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

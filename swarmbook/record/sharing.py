@@ -1,7 +1,5 @@
 """Create run folders that several processes and computers can share."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

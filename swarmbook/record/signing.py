@@ -1,7 +1,5 @@
 """Sign and verify with ``ssh-keygen -Y``."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import contextlib
@@ -76,7 +74,7 @@ def git_config(root: Path, name: str) -> str:
         result = subprocess.run(
             ["git", "-C", str(root), "config", "--get", name], capture_output=True, text=True, timeout=20
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     return result.stdout.strip() if result.returncode == 0 else ""
 
@@ -85,7 +83,7 @@ def fingerprint(public: str) -> str:
     """Return a public key's fingerprint in ssh-keygen's format."""
     try:
         blob = base64.b64decode(public.split()[1], validate=True)
-    except (IndexError, binascii.Error):
+    except IndexError, binascii.Error:
         raise ValueError("no public key") from None
     return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
 
@@ -94,7 +92,7 @@ def to_pem(public: str) -> bytes:
     """Convert an OpenSSH public key to PEM, for other tools; empty if the key type has no PEM form."""
     try:
         key = load_ssh_public_key(public.encode())
-    except (ValueError, UnsupportedAlgorithm):  # for example, a FIDO security key has no PEM form
+    except ValueError, UnsupportedAlgorithm:  # for example, a FIDO security key has no PEM form
         return b""
     return key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
 
@@ -252,7 +250,7 @@ class SigningKey:
         try:
             secret = self._private or (self._path.read_bytes() if self._path is not None else b"")
             key = load_ssh_private_key(secret, None)
-        except (OSError, ValueError, TypeError, UnsupportedAlgorithm):
+        except OSError, ValueError, TypeError, UnsupportedAlgorithm:
             # A TypeError means that the key has a passphrase.
             raise CannotSign(f"{self.source} is not available as a key file without a passphrase") from None
         if not isinstance(key, Ed25519PrivateKey):

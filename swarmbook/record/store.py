@@ -1,7 +1,5 @@
 """Write and read the runs in a store at any fsspec address."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import sys

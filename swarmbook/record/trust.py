@@ -4,8 +4,6 @@ An untrusted record or plan is accepted only if the operator supplies the parame
 file then only selects the notebooks to run, so none of its content reaches a host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Arrange changes as the rows of a table: the main changes first, and all routine changes in the last row."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from swarmbook.base.text import format_count, format_hosts

@@ -1,7 +1,5 @@
 """Describe changes and plans in sentences."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence

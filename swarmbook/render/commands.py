@@ -1,7 +1,5 @@
 """Render all of a step's recorded commands, in the order in which they ran."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 

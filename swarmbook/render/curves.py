@@ -1,7 +1,5 @@
 """Draw time series as SVG."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Draw the topology, member states and timelines as SVG."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable, Mapping, Sequence

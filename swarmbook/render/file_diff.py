@@ -1,7 +1,5 @@
 """Show the change of a file as a unified diff."""
 
-from __future__ import annotations
-
 import difflib
 import hashlib
 import re

@@ -1,7 +1,5 @@
 """Chart a workload's throughput, latency and write pauses."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Decide whether equal commands can share a line without changing the order of a step's changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from swarmbook.model.command import Command

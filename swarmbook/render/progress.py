@@ -1,7 +1,5 @@
 """Show a step's progress in a notebook."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

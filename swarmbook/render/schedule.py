@@ -1,7 +1,5 @@
 """Generate systemd timers and cron entries."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shlex

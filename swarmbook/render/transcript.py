@@ -1,7 +1,5 @@
 """A step's short transcript: the excerpts of its recorded commands, in the order in which they ran."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Sequence

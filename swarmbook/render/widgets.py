@@ -1,7 +1,5 @@
 """The confirmation prompt in interactive notebooks."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from typing import Any

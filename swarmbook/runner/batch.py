@@ -1,7 +1,5 @@
 """Run several commands in parallel, each in its own process."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A run's terminal output."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os
@@ -51,7 +49,7 @@ class Console:
     def _can_encode(self, text: str) -> bool:
         try:
             text.encode(getattr(self.stream, "encoding", None) or "utf-8")
-        except (UnicodeError, LookupError):
+        except UnicodeError, LookupError:
             return False
         return True
 

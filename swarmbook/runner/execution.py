@@ -1,7 +1,5 @@
 """Execute one notebook's cells, and record each cell's status and output."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -9,7 +7,7 @@ import logging
 import re
 import time
 from collections.abc import Callable, Collection
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -88,7 +86,7 @@ def save_notebook(nb: Any, path: Path, *, compact: bool = False) -> None:
 
 
 def _now() -> str:
-    return datetime.now(timezone.utc).isoformat()
+    return datetime.now(UTC).isoformat()
 
 
 def _error(ename: str, evalue: str, trace: str = "") -> Any:

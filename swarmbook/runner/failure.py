@@ -1,7 +1,5 @@
 """Collect the nodes' logs after a failure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path

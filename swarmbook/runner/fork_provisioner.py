@@ -1,7 +1,5 @@
 """The jupyter_client provisioner for forked kernels."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -6,8 +6,6 @@ when its input ends, which means that the runner is gone. Its kernels then exit 
 This process must have no threads and no open sockets, because a forked kernel would inherit them in a broken state.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import importlib

@@ -3,8 +3,6 @@
 A command starts the fork server before its own imports, so this module must import little.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import json

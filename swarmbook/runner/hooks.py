@@ -1,7 +1,5 @@
 """Call the ``on_finish`` and ``on_failure`` programs and webhooks."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

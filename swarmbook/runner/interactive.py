@@ -1,7 +1,5 @@
 """Record a notebook that is run interactively or by plain papermill, and sign the record."""
 
-from __future__ import annotations
-
 import ast
 import atexit
 import contextlib
@@ -10,7 +8,7 @@ import re
 import sys
 import time
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from nbformat import v4
@@ -208,7 +206,7 @@ class InteractiveRecord:
         self._failures.pop(cell_key, None)
         if error is not None:
             self._failures[cell_key] = (timing.status, details)
-        timing.duration = (datetime.now(timezone.utc) - datetime.fromisoformat(timing.start_time)).total_seconds()
+        timing.duration = (datetime.now(UTC) - datetime.fromisoformat(timing.start_time)).total_seconds()
         mark_requests(cell, self._evidence.new_requests())
         step = recorded_step(cell, self._record.number, self._record.name, self._title)
         self._record = replace(self._record, steps=(*self._record.steps, step))
@@ -325,4 +323,4 @@ def _restore_streams() -> None:
 
 
 def _now() -> str:
-    return datetime.now(timezone.utc).isoformat()
+    return datetime.now(UTC).isoformat()

@@ -1,7 +1,5 @@
 """Choose the kernel of a plain notebook."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Start, warm up and stop the kernels of the papermill engine."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import fcntl

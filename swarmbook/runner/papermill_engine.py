@@ -4,8 +4,6 @@ papermill's own engine marks every cell as ``completed`` after a kernel death, a
 never ran. This engine records each cell's true status, and the notebook on disk is always complete.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Notify the hooks when a scheduled command starts to fail, fails differently, or succeeds again."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Run notebooks in order, each in a fresh kernel, until the first failure."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json
@@ -499,7 +497,7 @@ def _complete_from_notebook(record: NotebookRecord, path: Path, since: float) ->
         if path.stat().st_mtime < since - 2:
             return record
         nb = nbformat.reads(path.read_text("utf-8"), as_version=4)
-    except (OSError, ValueError):  # the notebook was not saved, or is unreadable
+    except OSError, ValueError:  # the notebook was not saved, or is unreadable
         return replace(record, notebook="")
     done = nb.metadata.get("papermill", {})
     spans = [(cell, float(cell.metadata.papermill.get("duration") or 0.0)) for cell in nb.cells]

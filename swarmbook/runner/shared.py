@@ -1,7 +1,5 @@
 """The resources that the runs of a notebook batch share."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import platform

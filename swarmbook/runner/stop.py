@@ -1,7 +1,5 @@
 """Handle SIGINT, SIGTERM and SIGHUP."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 from collections.abc import Callable, Iterator

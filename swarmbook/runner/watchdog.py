@@ -5,8 +5,6 @@ wait idly (observed in stress tests with ipykernel 7.4). To detect this, the wat
 requests in order, so an answer to a ping means that the cell is not running.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from queue import Empty

@@ -1,7 +1,5 @@
 """Run one command on an SSH channel, with limits on output size and time."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

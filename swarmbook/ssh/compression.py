@@ -3,8 +3,6 @@
 Data is compressed only in transit. It is stored uncompressed, so that the repository can deduplicate it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 import zstandard

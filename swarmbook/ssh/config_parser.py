@@ -4,8 +4,6 @@ paramiko's parser is not used because it lacks ``Include``, runs the commands in
 line numbers. The first value of each setting applies, except that ``IdentityFile`` accumulates (ssh_config(5)).
 """
 
-from __future__ import annotations
-
 import fnmatch
 import getpass
 import glob

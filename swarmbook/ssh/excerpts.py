@@ -1,7 +1,5 @@
 """Choose the parts of a shell command that a step's transcript shows."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shlex

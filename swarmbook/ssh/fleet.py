@@ -1,7 +1,5 @@
 """Run work on all hosts of a cluster in parallel."""
 
-from __future__ import annotations
-
 import concurrent.futures
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar

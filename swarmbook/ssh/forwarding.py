@@ -1,7 +1,5 @@
 """Forward a local loopback port through SSH channels."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import socketserver

@@ -7,8 +7,6 @@ marker once it runs as root, and a third at the end. The script is sent on stand
 command-line length limits do not apply.
 """
 
-from __future__ import annotations
-
 import base64
 import secrets
 import shlex

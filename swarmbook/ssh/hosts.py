@@ -3,8 +3,6 @@
 Only the modules in this package use paramiko.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import shlex

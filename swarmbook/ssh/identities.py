@@ -1,7 +1,5 @@
 """SSH login keys: the cluster's own, a key file, or a key in an ssh-agent."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

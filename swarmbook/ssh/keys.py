@@ -1,7 +1,5 @@
 """Generate and load SSH keys, compute fingerprints, and fetch host keys."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib
@@ -49,7 +47,7 @@ def read_private_key(path: Path) -> Any:
     load = serialization.load_ssh_private_key if b"BEGIN OPENSSH" in data else serialization.load_pem_private_key
     try:
         return load(data, password=None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):  # the message may quote the file, so it is dropped
+    except ValueError, TypeError, UnsupportedAlgorithm:  # the message may quote the file, so it is dropped
         raise UsageError(
             "the file is not a private SSH key, or the key has a passphrase",
             where=str(path),

@@ -5,8 +5,6 @@ that folder on different computers. A process on the node holds an flock, and ex
 heartbeats stop. A suspended laptop therefore does not hold the lock for long, and no clocks need to agree.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from typing import Any

@@ -1,7 +1,5 @@
 """Explain a refused login: by sshd, PAM, the login shell, a forced command or sudo."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Parse the SSH logins in the parameters."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

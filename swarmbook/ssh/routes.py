@@ -1,7 +1,5 @@
 """Resolve each host's user, keys and jump hosts from the parameters and the SSH configuration."""
 
-from __future__ import annotations
-
 import difflib
 import getpass
 import ipaddress

@@ -1,7 +1,5 @@
 """Connect to the hosts that a runbook's parameters list. Nothing is installed or stored on these hosts."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import threading

@@ -1,7 +1,5 @@
 """Upload files with one command, and move them into place once all are complete."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import PurePosixPath
 

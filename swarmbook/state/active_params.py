@@ -1,7 +1,5 @@
 """The parameter file that interactive notebooks use."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

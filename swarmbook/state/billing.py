@@ -1,7 +1,5 @@
 """Remember the machines that were ordered since the last complete run, so that a failed run can state their cost."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping
 
@@ -19,7 +17,7 @@ def _read_orders(cluster: Cluster) -> dict[str, tuple[float, float]]:
             name: (hourly, monthly)
             for name, (hourly, monthly) in json.loads((cluster.folder / _ORDERS_FILE).read_bytes()).items()
         }
-    except (OSError, ValueError, TypeError, AttributeError):
+    except OSError, ValueError, TypeError, AttributeError:
         # Ignore an unreadable file, because an error in the billing notice must not hide the run's own error.
         return {}
 

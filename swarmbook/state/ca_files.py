@@ -1,7 +1,5 @@
 """Read the certificates of a private CA that an external server, such as a backup repository, uses."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from cryptography import x509

@@ -16,8 +16,6 @@
       repository.lock  the lock for the backup repository
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json
@@ -29,7 +27,7 @@ import tempfile
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import asdict
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -411,7 +409,7 @@ class Cluster:
     def _lock_owner(self) -> dict[str, Any]:
         try:
             data = json.loads((self.folder / "lock.json").read_text(encoding="utf-8"))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
         return data if isinstance(data, dict) else {}
 
@@ -421,7 +419,7 @@ class Cluster:
     def _lock_error(self) -> LockHeld:
         owner = self._lock_owner()
         since = float(owner.get("since", time.time()))
-        stamp = datetime.fromtimestamp(since, tz=timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
+        stamp = datetime.fromtimestamp(since, tz=UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
         subject = f"the cluster {self.name}" if self.exists() else self.name
         return LockHeld(
             f"{subject} is locked by another run",

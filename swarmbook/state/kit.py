@@ -1,7 +1,5 @@
 """The recovery kit: a tar archive of a cluster's folder, parameters and secrets, encrypted with age."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

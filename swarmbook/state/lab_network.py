@@ -1,7 +1,5 @@
 """Record which lab's network a lab uses. A standby lab uses the network of its source."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from swarmbook.base.files import write_atomic

@@ -9,15 +9,13 @@ overlap of two generations. Its folder records the progress::
     NAME.pem NAME.key                                     the issued certificates
 """
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import json
 import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from enum import Enum
 from pathlib import Path
 from typing import Any
@@ -243,7 +241,7 @@ class CertificateAuthority:
     def sign(self, name: str, names: list[str], use: KeyUsage, life: timedelta) -> Leaf:
         """Issue a certificate without storing it. The arguments are as in :meth:`leaf`."""
         key = ec.generate_private_key(ec.SECP256R1())
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         certificate = (
             x509.CertificateBuilder()
             .subject_name(_x509_name(name))
@@ -290,7 +288,7 @@ def adopt_ca(folder: Path, common_name: str, trusted: Sequence[bytes], leaves: I
         write_private(folder / f"{leaf.name}.key", leaf.key)
         write_atomic(folder / f"{leaf.name}.pem", leaf.certificate)
     # A subject that no earlier generation has keeps verifiers from confusing the generations.
-    newest = int(datetime.now(timezone.utc).timestamp())
+    newest = int(datetime.now(UTC).timestamp())
     _generate_ca(folder, common_name, newest)
     state = {"issuing": 1, "trusted": [*range(1, len(trusted) + 1), newest], "adopted": True}
     write_atomic(folder / _STATE_FILE, json.dumps(state))
@@ -344,12 +342,12 @@ def reason_to_renew(
         parsed = x509.load_pem_x509_certificate(certificate)
         issuer = x509.load_pem_x509_certificate(authority)
         parsed.verify_directly_issued_by(issuer)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return "not a certificate of this CA"
     except InvalidSignature:
         return "signed by another CA"
     # Do not renew a certificate that expires with its CA, because the new one would expire at the same time.
-    remaining = parsed.not_valid_after_utc - datetime.now(timezone.utc)
+    remaining = parsed.not_valid_after_utc - datetime.now(UTC)
     if remaining < renew and parsed.not_valid_after_utc < issuer.not_valid_after_utc:
         return f"expires in {max(remaining.days, 0)} days"
     if _extended_usages(parsed) != set(use.value):
@@ -384,7 +382,7 @@ def alternative_names(certificate: bytes) -> list[str]:
 
 def days_left(certificate: bytes) -> int:
     """Return the whole days until the first certificate in the PEM data expires; negative if it has expired."""
-    return (expiry_of(certificate) - datetime.now(timezone.utc)).days
+    return (expiry_of(certificate) - datetime.now(UTC)).days
 
 
 def expiry_of(certificate: bytes) -> datetime:
@@ -419,7 +417,7 @@ def _key_usage(*, signs: bool) -> x509.KeyUsage:
 
 
 def _self_signed(key: ec.EllipticCurvePrivateKey, common_name: str) -> x509.Certificate:
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     return (
         x509.CertificateBuilder()
         .subject_name(_x509_name(common_name))

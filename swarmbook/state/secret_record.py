@@ -4,8 +4,6 @@ The nodes keep a keyed hash of each secret and CA. The folder remembers the hash
 differs from the cluster's hash is therefore a deliberate change if the folder remembers that hash, and otherwise outdated.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import json
@@ -92,7 +90,7 @@ def remembered_hashes(cluster: Cluster) -> dict[str, str]:
     """Return the hashes that this folder last gave the nodes."""
     try:
         return dict(json.loads((cluster.folder / _REMEMBERED_FILE).read_text(encoding="utf-8")))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return {}
 
 

@@ -1,7 +1,5 @@
 """Generate the OpenSSH configuration for a cluster's nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from pathlib import Path
 

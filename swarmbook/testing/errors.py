@@ -1,7 +1,5 @@
 """Assert an error by its code, so that tests do not depend on its wording."""
 
-from __future__ import annotations
-
 from types import TracebackType
 
 from swarmbook.base.codes import Code

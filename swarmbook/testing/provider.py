@@ -10,8 +10,6 @@
 ``docs/internals/add-a-provider.md`` describes the contract that these tests check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """The workload's tables and SQL statements."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

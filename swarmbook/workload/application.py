@@ -1,7 +1,5 @@
 """Run the workload's writers and readers, each in a thread with its own connection."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import random

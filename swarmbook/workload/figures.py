@@ -1,7 +1,5 @@
 """Compute a workload's throughput, latency and write pauses. Pure."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from bisect import bisect_left

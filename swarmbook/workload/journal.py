@@ -4,8 +4,6 @@ The journal is independent of the cluster, so it can be compared with the databa
 recorded before its COMMIT is sent, so an unknown outcome is detected even if this process is killed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -9,8 +9,6 @@ The database must satisfy these rules:
 A transfer with an unknown outcome may be present or absent.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A database session over TLS that can be lost at any time."""
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 import threading

@@ -1,7 +1,5 @@
 """Counters of a running workload."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

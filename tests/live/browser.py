@@ -1,7 +1,5 @@
 """Drive JupyterLab, as started by ``make book``, with Debian's headless Chromium."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -12,8 +12,6 @@ Conventions:
 - When a test fails, the members' logs are added to its report and saved in ``test-results/witness/``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json
@@ -539,7 +537,7 @@ def docker_engine() -> Iterator[Any]:
         fcntl.flock(start, fcntl.LOCK_EX)
         try:
             found = client()
-        except (DockerException, OSError):
+        except DockerException, OSError:
             call_host_engine("ensure_engine")
             start.write("ours")
             start.flush()

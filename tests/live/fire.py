@@ -1,7 +1,5 @@
 """Crash testing: kill a process at a chosen point of a run, and check that the run recorded what really happened."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import json

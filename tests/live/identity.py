@@ -1,7 +1,5 @@
 """Check that a cluster keeps its identity: its machines, its cluster UUID and a marker row."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Run a notebook cell by cell without a browser, in a kernel that is set up like JupyterLab's."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

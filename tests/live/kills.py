@@ -1,7 +1,5 @@
 """Generate the crash tests' kills, each with a cell, a target process and a fault. A seed determines the list."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Run plain MariaDB servers in one container without a network, and connect to them through Unix sockets."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shlex

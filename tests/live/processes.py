@@ -1,7 +1,5 @@
 """Find the processes that a kernel has started, locally and on the lab's machines."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A lab with scheduled backups and alerts, and the servers outside it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

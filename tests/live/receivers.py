@@ -1,7 +1,5 @@
 """Servers outside a lab: a repository, a mail server and a webhook receiver."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import email

@@ -1,7 +1,5 @@
 """Read and run the files in ``tests/reproductions``. That folder's README describes their comments."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import sys

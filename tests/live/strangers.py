@@ -1,7 +1,5 @@
 """Probe the nodes from a container that is on their network but is not a node."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import json

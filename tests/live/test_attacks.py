@@ -4,8 +4,6 @@ The lab has one manager and two workers. The attacker controls a worker or one o
 its responses.
 """
 
-from __future__ import annotations
-
 import concurrent.futures
 import contextlib
 import itertools
@@ -203,7 +201,7 @@ def accepts(address: str, port: int, file: Path, *, before: bytes = b"", request
                 return bool(stream.recv(1))
         except TimeoutError:
             return True
-        except (ssl.SSLError, ConnectionError):
+        except ssl.SSLError, ConnectionError:
             return False
 
 

@@ -1,7 +1,5 @@
 """Backups and restores. A restore that cannot succeed must leave the database unchanged."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

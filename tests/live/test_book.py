@@ -3,8 +3,6 @@
 Each test can run alone. The tests that make lasting changes to the lab come last.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import gzip

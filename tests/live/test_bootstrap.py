@@ -1,7 +1,5 @@
 """Bootstrapping a new database on three members at once, and failures during the bootstrap."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Run the notebooks in JupyterLab with a real browser, and replay the read-only ones with nbval."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

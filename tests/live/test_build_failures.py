@@ -4,8 +4,6 @@ One lab is built phase by phase. At each phase, a test injects a fault, checks t
 tests are in phase order. Each test calls :func:`run_up_to`, which does nothing if the lab has reached that phase.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -6,8 +6,6 @@ The search excludes the places where the operator put the secrets:
 - on the node, the log of the container that ran the script, and its copy next to the aborted data
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """Run every challenge on one lab, and check it three times: unsolved, after a typical mistake, and after the fix."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Iterator

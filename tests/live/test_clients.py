@@ -3,8 +3,6 @@
 The tools are Debian's packages. The tests install the latest SQLAlchemy from PyPI and mysql2 from npm.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Declared accounts, automatic sizing, the production checklist and the slow-database notebook, on one lab."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import ssl

@@ -3,8 +3,6 @@
 ``pytest -rP`` shows the megabytes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -4,8 +4,6 @@ The tests share one machine, because each boot takes several seconds. Each layou
 power cut, and is removed by notebook 90. The second disk has 3 TiB, which requires GPT.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

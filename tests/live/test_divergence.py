@@ -1,7 +1,5 @@
 """Divergence between members: the objects that applications create, evictions by Galera, and findings of `verify`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pymysql

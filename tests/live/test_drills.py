@@ -1,7 +1,5 @@
 """Run ``swarmbook drill`` with every fault."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable

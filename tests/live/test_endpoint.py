@@ -3,8 +3,6 @@
 The tests rely only on acknowledged commits, and on the servers' own state, which is sampled ten times a second.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Each experiment requires a prediction, explains a wrong one, confirms the right one, and leaves the lab healthy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """All certificates have expired. The members keep running, and one run renews the certificates."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import threading

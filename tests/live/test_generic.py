@@ -1,7 +1,5 @@
 """The generic provider, on lab machines reached only over SSH by a sudo user: directly, then through a jump host."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Each task of the hard-way exercise fails at first, explains a typical mistake, and passes with its solution."""
 
-from __future__ import annotations
-
 import os
 import pty
 import select

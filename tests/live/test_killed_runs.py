@@ -5,8 +5,6 @@ cluster. `make test-long` runs a sample. `make fire` runs all kills (SWARMBOOK_F
 SWARMBOOK_FIRE_SEED.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence

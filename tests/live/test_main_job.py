@@ -1,7 +1,5 @@
 """The commands in the README: `make run` from scratch, a second `make run`, and `make destroy`."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

@@ -3,8 +3,6 @@
 The tests read the alerts from Prometheus, through `swarmbook alerts`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Errors that are reported before any machine exists. These tests create no lab."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import shutil

@@ -1,7 +1,5 @@
 """The commands in the operating notebooks work as written. test_walkthrough.py covers notebooks 00 to 09."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """``destroy`` removes the packages that swarmbook added to a user's hosts, unless something else needs them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Run the example DAG with Airflow from PyPI, against an existing cluster."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

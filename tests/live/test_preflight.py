@@ -1,7 +1,5 @@
 """The preflight checks find faults before anything is installed, and leave nothing behind on the machines."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

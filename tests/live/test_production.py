@@ -1,7 +1,5 @@
 """Backups, archiving and paging run unattended, and a lost cluster is rebuilt from its kit and repository."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import time

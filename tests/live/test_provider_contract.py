@@ -1,7 +1,5 @@
 """Run the provider contract against the lab and generic providers, with real machines."""
 
-from __future__ import annotations
-
 import io
 import secrets
 import tarfile

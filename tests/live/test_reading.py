@@ -1,7 +1,5 @@
 """Reading the notebooks without a cluster: ``make book`` serves the project, and the notebooks' links open."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 Several of these tests confirm the simulator's assumptions about Galera; docs/internals/startup-simulator.md lists which.
 """
 
-from __future__ import annotations
-
 import re
 import signal
 import time
@@ -55,7 +53,7 @@ def power_cut(lab: Lab, nodes: Sequence[str]) -> None:
 def all_accept_logins(lab: Lab) -> bool:
     try:
         return all(ask(lab, node, "SELECT 1") for node in lab.params["nodes"])
-    except (pymysql.MySQLError, OSError):
+    except pymysql.MySQLError, OSError:
         return False
 
 

@@ -1,7 +1,5 @@
 """A SoftLayer rehearsal: a full run on lab machines through the simulated API, which leaves nothing behind."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """Run `make release` in a clean clone, and verify the result with standard tools."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Remote backup repositories: SFTP with a real sshd, S3 with moto, and restic's REST protocol with rclone."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random
@@ -12,7 +10,7 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -29,7 +27,7 @@ pytestmark = pytest.mark.long
 PASSWORD = Secret("backup-password", "a-Password-of-ours-1")
 FILE = "galera.mbstream"
 #: The snapshot of a backup that has just started, so it has no ID or other details yet.
-NEW_SNAPSHOT = Snapshot("", datetime(2030, 1, 2, tzinfo=timezone.utc), "lab", "galera", "sw2")
+NEW_SNAPSHOT = Snapshot("", datetime(2030, 1, 2, tzinfo=UTC), "lab", "galera", "sw2")
 #: The backup's data. It is larger than one restic pack, so that restic writes while it is still reading.
 STREAM = random.Random(1).randbytes(40 << 20)
 
@@ -80,7 +78,7 @@ def s3(moto: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
             try:
                 with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=5):
                     break
-            except (urllib.error.URLError, OSError):
+            except urllib.error.URLError, OSError:
                 assert time.monotonic() < deadline, "the server does not answer"
                 time.sleep(0.2)
         yield f"s3:http://127.0.0.1:{port}/backups/galera"

@@ -3,8 +3,6 @@
 Set SWARMBOOK_TEST_SEED to run another workload.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -1,7 +1,5 @@
 """Rolling restarts and updates under write load."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 

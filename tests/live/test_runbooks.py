@@ -1,7 +1,5 @@
 """The README's runbook walk-through from a wheel, runbooks on existing SSH hosts, and the incident timeline."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Growing and shrinking a cluster under writes, with `nodes`, `swarm_managers`, `galera_nodes` and `scale`."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 from typing import Any

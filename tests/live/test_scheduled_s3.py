@@ -1,13 +1,11 @@
 """Scheduled backups to a real S3 server (SeaweedFS). A repository is refused if a node could erase its backups."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets
 import subprocess
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import boto3
@@ -115,7 +113,7 @@ def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):
     lab.machine("s1").sh("docker stack rm galera_backup")
     until(lambda: not lab.machine("s1").sh("docker ps -q --filter name=galera_backup"))
     time.sleep(1.1)  # S3 records the time of an object version in whole seconds
-    before = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+    before = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     time.sleep(1.1)
     stolen = client(s3.url, "nodes")
     for version in client(s3.url, "operator").list_object_versions(Bucket="versioned")["Versions"]:

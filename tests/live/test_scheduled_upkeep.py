@@ -1,7 +1,5 @@
 """Scheduled backups and alerts keep working through maintenance, a full repository and a strict mail server."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import signal

@@ -1,7 +1,5 @@
 """The site in a browser: wide and narrow, light, dark and printed. It is built with ``make docs`` if necessary."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The preflight on fifteen nodes and a busy computer must not mistake a slow port for a closed one."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """A standby cluster replicates from its source, takes over, and switches back."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """docs/standby.md works with the production settings, on two clusters of one node. The tests run in order."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

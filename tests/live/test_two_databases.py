@@ -1,7 +1,5 @@
 """Two databases on the same three nodes. An operation on one must not affect the other."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """A power cut that discards all unsynced writes must not lose an acknowledged commit."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -3,8 +3,6 @@
 Both images are built here, from Debian 12 and Debian 13.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Follow the Next links from notebook 00 to 09, running every cell and every code block in order."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """``swarmbook use`` runs a sample application on three nodes, including through a failover."""
 
-from __future__ import annotations
-
 import json
 import signal
 import sys

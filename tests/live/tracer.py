@@ -7,8 +7,6 @@ A cell boundary is too brief for a kill to hit. The tracer can therefore pause a
 line or at its end, until the test opens a FIFO.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

@@ -1,7 +1,5 @@
 """Type the commands of a run's open transcripts at the prompts that they show."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

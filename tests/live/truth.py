@@ -1,7 +1,5 @@
 """Compare a run's record with the tracer's independent trace, and report every false claim."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping

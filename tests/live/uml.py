@@ -4,8 +4,6 @@ The lab's machines share the host's kernel, but these have their own: Debian's `
 ordinary process. They have no network. Scripts and their results pass through a shared folder instead of SSH.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import platform

@@ -1,7 +1,5 @@
 """Collect the members' logs when a test fails. The lab is removed soon afterwards, and the failure may not recur."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A client that writes continuously and records which commits were acknowledged."""
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 import threading

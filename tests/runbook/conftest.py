@@ -1,7 +1,5 @@
 """Generated notebooks whose code cells write an independent trace of their execution."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

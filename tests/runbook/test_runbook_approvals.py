@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -32,7 +32,7 @@ from swarmbook.testing.errors import raises
 ROOT = Path(__file__).parents[2]
 APPROVE = "approve plan.json --yes --signing-key ../anna"
 APPLY = "run --plan plan.json --signing-key ../olga"
-PAST = datetime(2020, 1, 1, tzinfo=timezone.utc)
+PAST = datetime(2020, 1, 1, tzinfo=UTC)
 STEP = """
 import os
 from swarmbook import Change, Step, open_book
@@ -340,7 +340,7 @@ def test_the_audit_reports_a_run_after_the_expiry(team, monkeypatch):
 
 def test_an_expiry_is_a_duration_a_day_or_a_time():
     for text in ("172799s", "2020-01-02", "2020-01-02T23:59:59Z", "2020-01-03 00:59:59+01:00"):
-        assert parse_expiry(text, PAST) == datetime(2020, 1, 2, 23, 59, 59, tzinfo=timezone.utc)
+        assert parse_expiry(text, PAST) == datetime(2020, 1, 2, 23, 59, 59, tzinfo=UTC)
     for text in ("", "soon", "0h", "2019-12-31", "99999999999d"):
         with raises(Code.USAGE):
             parse_expiry(text, PAST)

@@ -1,7 +1,5 @@
 """The `batch` command on small notebooks: a failure does not stop other clusters, and Ctrl-C stops all of them."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """The engine records each cell's true status, and the notebook on disk is always complete."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """When logs are collected after a failure, and where the relevant lines are stored."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

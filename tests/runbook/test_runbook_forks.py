@@ -1,7 +1,5 @@
 """A forked kernel behaves like a separately started process."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import platform

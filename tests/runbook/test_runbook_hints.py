@@ -1,7 +1,5 @@
 """Suggested commands name the parameter file that is in use."""
 
-from __future__ import annotations
-
 import html
 import io
 from pathlib import Path

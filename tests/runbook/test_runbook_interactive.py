@@ -1,7 +1,5 @@
 """A notebook that is run interactively, in a kernel started as JupyterLab would start it, leaves a run record."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A kernel's reply is received even if a send on a ZeroMQ shadow socket has consumed the wake-up signal."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from queue import Empty
@@ -39,7 +37,7 @@ async def answer_while_sending(folder: str, polling: bool) -> Any:
         session.send(shadow, "comm_msg", {})
         try:
             return await asyncio.wait_for(waiting, 60 if polling else 3)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return None
     finally:
         kernel.close()

@@ -3,8 +3,6 @@
 The list of kill points must be complete, and the checker must detect every inaccuracy in a record.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

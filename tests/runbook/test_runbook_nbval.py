@@ -1,7 +1,5 @@
 """Under nbval, a notebook uses the parameter file that SWARMBOOK_PARAMS names."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A kernel exits when its runner dies, even while the kernel is still starting."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

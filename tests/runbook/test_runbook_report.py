@@ -1,11 +1,9 @@
 """Reports of normal, damaged and very long runs."""
 
-from __future__ import annotations
-
 import io
 import json
 import re
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any
@@ -34,7 +32,7 @@ NODES = ["sw1", "sw2", "sw3"]
 
 
 def utc(moment: float) -> str:
-    return datetime.fromtimestamp(moment, timezone.utc).isoformat()
+    return datetime.fromtimestamp(moment, UTC).isoformat()
 
 
 def recorded(
@@ -43,7 +41,7 @@ def recorded(
     """Create the folder of a run of one notebook. With ``failed``, its last step fails."""
     folder = parent / stamp
     folder.mkdir(parents=True)
-    began = datetime.strptime(stamp[:20], "%Y-%m-%dT%H-%M-%SZ").replace(tzinfo=timezone.utc).timestamp() + 1
+    began = datetime.strptime(stamp[:20], "%Y-%m-%dT%H-%M-%SZ").replace(tzinfo=UTC).timestamp() + 1
     nb = nbformat.v4.new_notebook()
     nb.cells.append(
         nbformat.v4.new_code_cell("x = 1", metadata={"tags": ["parameters"], "papermill": {"status": "completed"}})

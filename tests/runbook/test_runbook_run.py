@@ -1,7 +1,5 @@
 """A run of several notebooks: records, exit codes, parameters, the summary and the terminal output."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """Leak canary secrets from a notebook in every possible way, and search all stored bytes for them."""
 
-from __future__ import annotations
-
 import io
 import json
 from pathlib import Path

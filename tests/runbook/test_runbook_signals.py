@@ -1,7 +1,5 @@
 """How a run ends when the runner process receives a signal."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

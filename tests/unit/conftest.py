@@ -1,7 +1,5 @@
 """Fixtures for the unit tests, which use no Docker, no network beyond loopback, and a temporary project."""
 
-from __future__ import annotations
-
 import getpass
 import json
 import subprocess

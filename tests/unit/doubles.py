@@ -1,7 +1,5 @@
 """Fake hosts that record their commands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """A mock EC2 account, served by moto so that the tests can use the real client."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

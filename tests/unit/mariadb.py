@@ -1,7 +1,5 @@
 """A temporary standalone MariaDB server on a Unix socket."""
 
-from __future__ import annotations
-
 import contextlib
 import getpass
 import subprocess

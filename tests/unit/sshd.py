@@ -1,7 +1,5 @@
 """A real sshd on the loopback interface, for SSH tests."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pwd

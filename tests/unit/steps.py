@@ -1,7 +1,5 @@
 """Build a step for a test from plain functions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Test doubles must have the same signatures as the real classes, because the tests are not type-checked."""
 
-from __future__ import annotations
-
 import inspect
 
 import pytest

@@ -1,7 +1,5 @@
 """Released import paths and notebooks keep working, and older notebooks report how to upgrade."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import pkgutil

@@ -7,8 +7,6 @@ docs/failure-behaviour.md. Slow recovery is reported but is not a failure. A mis
 a write pause above the fault's limit, a fault without effect, or a cluster that does not recover is a failure.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json
@@ -17,7 +15,7 @@ import signal
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -62,7 +60,7 @@ def _saved_results(first: int) -> tuple[list[Result], dict[str, Any]]:
 
 
 def _write(out: Path, results: Sequence[Result], notes: Mapping[str, Any], docs: bool) -> None:
-    date = datetime.now(timezone.utc).strftime("%Y-%m-%d")
+    date = datetime.now(UTC).strftime("%Y-%m-%d")
     about = {**describe_machine(), **notes}
     text = (
         json.dumps({"date": date, "machine": about, "drills": [asdict(result) for result in results]}, indent=1) + "\n"

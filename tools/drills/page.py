@@ -1,7 +1,5 @@
 """Generate docs/failure-behaviour.md: the measured effect of each fault, and what to do about it."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -5,8 +5,6 @@ Usage: python -m tools.simulator [--schedules 100000] [--members 3 5] [--first 0
 Prints the steps of the first schedule that fails. To repeat it, pass its seed as --first.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -1,9 +1,7 @@
 """Plan a point-in-time restore from the commit indexes of members whose clocks differ."""
 
-from __future__ import annotations
-
 import random
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import accumulate
 
 from swarmbook.model.archive import Segment, index_text, read_index
@@ -58,4 +56,4 @@ def restore_with_a_wrong_clock(seed: int, size: int) -> bool:
 
 
 def _time(second: int) -> datetime:
-    return datetime.fromtimestamp(_START_TIME + second, timezone.utc)
+    return datetime.fromtimestamp(_START_TIME + second, UTC)

@@ -1,7 +1,5 @@
 """A model of Galera and InnoDB, and the safety rules. docs/internals/startup-simulator.md lists the assumptions that it makes."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Dumps, slow transactions and switchovers in a cluster whose readers can lag. One step is one second."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace

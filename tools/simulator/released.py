@@ -1,7 +1,5 @@
 """Faulty rules of earlier releases, which lost or blocked commits. Tests check that the simulator detects them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from swarmbook.agent.election import ElectionRow

@@ -1,7 +1,5 @@
 """One seeded schedule: random faults followed by a fault-free period, run against the real decision functions."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Usage: python -m tools.site [--run RUN ...] [--out FOLDER]
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Select the runs that the site shows, which must pass their audit."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

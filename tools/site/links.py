@@ -1,7 +1,5 @@
 """Check that every link in a built site points to an existing file and anchor."""
 
-from __future__ import annotations
-
 from functools import cache
 from html.parser import HTMLParser
 from pathlib import Path

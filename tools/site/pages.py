@@ -1,7 +1,5 @@
 """Generate the site's pages. They keep the repository's layout, so relative links also work on the site."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Install the asciinema player from npm. The first page of the site uses it to play a recorded terminal."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Generate the page that describes the site's runs and explains how to audit them."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Sequence

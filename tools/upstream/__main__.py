@@ -5,8 +5,6 @@ Usage: python -m tools.upstream [--series 10.11] [--binlog] [--fresh] [--workers
 tools/upstream/allowed.yaml lists the tests that may differ. MTR's output is kept in test-results/upstream/.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """The list of tests that may differ from the stock server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Decide which cases to run again, and which of them differ from the stock server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import Enum
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Install MTR beside an image's server, and run it in containers without a network."""
 
-from __future__ import annotations
-
 import secrets
 import subprocess
 import time

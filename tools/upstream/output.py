@@ -3,8 +3,6 @@
 A case is a test with one of its combinations of server options, such as ``galera.MW-402,binlogon``.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum
 

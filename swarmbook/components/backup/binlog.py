@@ -12,7 +12,7 @@ import tarfile
 import zlib
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from swarmbook.model.archive import Span
 from swarmbook.model.gtids import highest_seqno, replicated_gtids
@@ -354,4 +354,4 @@ def _with_datetime(transaction: tuple[int, int] | None) -> tuple[int, datetime] 
 
 
 def _to_datetime(seconds: int) -> datetime:
-    return datetime.fromtimestamp(seconds, timezone.utc)
+    return datetime.fromtimestamp(seconds, UTC)

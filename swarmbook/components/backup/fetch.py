@@ -1,7 +1,5 @@
 """Fetch a snapshot onto a node, and prepare it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 

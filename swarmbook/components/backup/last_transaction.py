@@ -1,7 +1,5 @@
 """Read the last transaction that InnoDB recorded in a stopped server's data directory."""
 
-from __future__ import annotations
-
 from swarmbook.components.backup.fetch import MOUNT_POINT, container_command
 from swarmbook.components.backup.server_options import DATADIR_SERVER_OPTIONS
 from swarmbook.components.galera.option_files import temporary_server_script

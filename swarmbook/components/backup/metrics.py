@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from enum import Enum
 from itertools import pairwise
 from typing import TYPE_CHECKING
@@ -45,10 +45,10 @@ def archive_metrics(coverages: Sequence[Coverage]) -> dict[BackupMetric, datetim
     ``coverages`` are the recent backups of the cluster's history, oldest first. The second time is 1970 if none.
     """
     last = coverages[-1]
-    gaps = [datetime.fromtimestamp(0, timezone.utc)]
+    gaps = [datetime.fromtimestamp(0, UTC)]
     gaps += [later.base.time for earlier, later in pairwise(coverages) if earlier.gap and earlier.last < later.number]
     if last.gap:
-        gaps.append(datetime.now(timezone.utc))
+        gaps.append(datetime.now(UTC))
     return {BackupMetric.RESTORABLE: last.latest_time, BackupMetric.GAP: max(gaps)}
 
 

@@ -1,7 +1,5 @@
 """Keep a cluster's backups out of the repository of another cluster's schedulers."""
 
-from __future__ import annotations
-
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book

@@ -4,8 +4,6 @@ Docker relays a container's standard streams through several processes, which co
 a database node.
 """
 
-from __future__ import annotations
-
 from swarmbook.ssh.commands import Script, sh
 
 #: The UID of the mysql user in the image.

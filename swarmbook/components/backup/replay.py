@@ -1,7 +1,5 @@
 """Replay archived binary logs on a prepared backup, up to a point in time."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,10 +1,8 @@
 """The location and password of a cluster's backup repository."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 
@@ -105,7 +103,7 @@ def contents_of(book: Book, *, required: bool = False, days: float | None = None
     Raises:
         WorldError: The repository cannot be opened, or has disappeared.
     """
-    since = None if days is None else datetime.now(timezone.utc) - timedelta(days=days)
+    since = None if days is None else datetime.now(UTC) - timedelta(days=days)
     with book.cluster.read_only():
         contents = repository_of(book).contents(since)
     used = repository_address(book) in repositories_used_by(book.cluster)
@@ -128,7 +126,7 @@ def contents_of(book: Book, *, required: bool = False, days: float | None = None
 def contents_to_restore(book: Book, restore_to: str, owner: str) -> Contents:
     """List the backups and enough segments to plan a restore. Listing all of an unpruned archive would be slow."""
     target = parse_target(restore_to) if restore_to else None
-    days = (datetime.now(timezone.utc) - target.at).days + 2 if target and target.at else 0
+    days = (datetime.now(UTC) - target.at).days + 2 if target and target.at else 0
     contents = contents_of(book, required=True, days=min(max(days, 0), 36500)) or Contents()
     if target and not target.at:
         plan = plan_restore(target, contents.snapshots, contents.segments, owner=owner, index_of=lambda _: b"")
@@ -170,13 +168,13 @@ def owner_of(book: Book) -> str:
 def describe_snapshot(snapshot: Snapshot) -> str:
     """Describe a snapshot by its ID, owner, time and position."""
     gtid = f", GTID {snapshot.gtid}" if snapshot.gtid else ""
-    when = snapshot.time.astimezone(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
+    when = snapshot.time.astimezone(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     return f"{snapshot.short_id} of {snapshot.owner}, {when}, at {snapshot.position or 'an unknown position'}{gtid}"
 
 
 def require_unambiguous_latest(latest: Snapshot, snapshots: list[Snapshot]) -> None:
     """Raise :class:`UsageError` if another backup may be more recent than ``latest``."""
-    other = possibly_later_backup(latest, snapshots, datetime.now(timezone.utc))
+    other = possibly_later_backup(latest, snapshots, datetime.now(UTC))
     if other is not None:
         raise UsageError(
             "either of two backups may be the latest; a clock was wrong, or the machines were rolled back",

@@ -19,7 +19,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
@@ -244,7 +244,7 @@ class Scheduler:
     def run_round(self) -> None:
         """Read the repository, and do the work that is due."""
         schedule = self.schedule
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         # Check for a running worker before listing the repository, because a backup that finishes during the listing
         # may be missing from the result.
         busy = self._worker.is_alive()
@@ -419,7 +419,7 @@ class Scheduler:
 
     def _back_up(self) -> None:
         schedule = self.schedule
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         token = secrets.token_hex(8)
         template = Snapshot(
             id="", time=now, cluster=schedule.cluster, database=schedule.database, member=schedule.member, token=token
@@ -460,7 +460,7 @@ class Scheduler:
         """Publish what the repository shows, so that a restart of the scheduler clears no alert."""
         times = archive_metrics(bases) if bases else {}
         if chain.number > 1:
-            rollback = backups[0].time if backups else datetime.now(timezone.utc)
+            rollback = backups[0].time if backups else datetime.now(UTC)
             times[BackupMetric.GAP] = max(rollback, times.get(BackupMetric.GAP, rollback))
         if contents.failed_test_times:
             times[BackupMetric.FAILED_TEST] = contents.failed_test_times[-1]

@@ -1,7 +1,5 @@
 """Generate the stack of the backup schedulers: one service beside each member."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

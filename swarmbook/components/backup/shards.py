@@ -11,7 +11,7 @@ import re
 import secrets
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from itertools import pairwise, zip_longest
 from typing import Any
 
@@ -81,7 +81,7 @@ class ShardedRepository(Restic):
         if listing is None:
             return None
         main, pointers = listing
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         earlier = [each for each in main.snapshots if since and each.complete and each.completed_at <= since]
         bases = {each.owner: each.time for each in in_commit_order(earlier)}
         start = min(bases.values(), default=None)
@@ -108,7 +108,7 @@ class ShardedRepository(Restic):
     def add_shard(self, cluster: str) -> None:
         """Create the next shard. Its name is random, because two clients must never initialize the same repository."""
         if not self._unannounced:
-            name = f"archive-{datetime.now(timezone.utc):%Y%m%d}-{secrets.token_hex(4)}"
+            name = f"archive-{datetime.now(UTC):%Y%m%d}-{secrets.token_hex(4)}"
             self.shard(name).initialize()
             self._unannounced = name
         name = self._unannounced
@@ -130,7 +130,7 @@ class ShardedRepository(Restic):
             self.shard(shard).forget(own)
         pointers = self._pointers() if by_shard else []
         for pointer, successor in pairwise(pointers):
-            if successor.time >= datetime.now(timezone.utc) - _SHARD_OVERLAP or self._segments(pointer):
+            if successor.time >= datetime.now(UTC) - _SHARD_OVERLAP or self._segments(pointer):
                 break
             if pointer.name not in by_shard:  # An interrupted run may have left unused data in this shard.
                 self.shard(pointer.name).prune()

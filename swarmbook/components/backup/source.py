@@ -1,7 +1,5 @@
 """Choose the members that supply a backup and the binary logs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.base.codes import Code
@@ -24,7 +22,7 @@ def responding_members(book: Book) -> dict[str, Member]:
         try:
             agent = host.ask(agent_status_probe(book.params, host.name), quiet=True)
             log = host.ask(position_probe(agent.container), quiet=True) if agent else None
-        except (CommandFailed, HostUnreachable):
+        except CommandFailed, HostUnreachable:
             return None
         return (agent, log) if agent and log else None
 

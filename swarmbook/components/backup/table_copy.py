@@ -1,7 +1,5 @@
 """Copy tables exactly from a temporary server into a member, and compare their contents."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

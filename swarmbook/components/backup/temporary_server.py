@@ -1,7 +1,5 @@
 """Run a server on restored data in a container without a network."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from swarmbook.base.codes import Code

@@ -1,7 +1,5 @@
 """Bootstrap Consul's ACLs through the API, so that no configuration file holds the management token."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

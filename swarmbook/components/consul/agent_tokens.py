@@ -1,7 +1,5 @@
 """Find and revoke the Consul token of a node's agent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Wait for Consul's agents, and test them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A client for Consul's HTTPS API."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Show requests to Consul's API as the ``consul`` commands that a reader can type on a node."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Mapping, Sequence

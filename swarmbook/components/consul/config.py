@@ -1,7 +1,5 @@
 """Generate Consul's agent settings, stack, secrets and tokens."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

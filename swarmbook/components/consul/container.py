@@ -1,7 +1,5 @@
 """A temporary Consul container, reached through ``docker exec`` so that its engine may be remote."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Mapping
 from pathlib import Path

@@ -3,8 +3,6 @@
 https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/rotate
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Read Consul's members and catalog through any server that responds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TypeVar
 

@@ -1,7 +1,5 @@
 """Probe a node for Consul's containers, data and ports."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Make running agents load new certificates, so that they restart only once during a CA rotation, at its end."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.base.errors import WorldError

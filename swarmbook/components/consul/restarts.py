@@ -1,7 +1,5 @@
 """Restart the agents whose files have changed, without costing Raft its quorum."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from swarmbook.book.book import Book

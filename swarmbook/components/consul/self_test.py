@@ -4,8 +4,6 @@ Users download a Consul release that may be newer than any that swarmbook was te
 client show whether that release forms a cluster, and answers every kind of request that swarmbook depends on.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import tempfile

@@ -1,7 +1,5 @@
 """Create, find and delete Consul tokens and their policies."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import uuid

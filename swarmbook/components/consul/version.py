@@ -5,8 +5,6 @@ client agent can write anything. No setting prevents this, and clients need the 
 issue certificates to servers alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

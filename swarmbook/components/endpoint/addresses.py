@@ -1,7 +1,5 @@
 """The addresses and credentials of the writer and reader endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Generate HAProxy's configuration."""
 
-from __future__ import annotations
-
 import math
 
 from swarmbook.components.galera.agents import AGENT_PORT

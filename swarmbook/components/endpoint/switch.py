@@ -1,7 +1,5 @@
 """Move the writer role to another member."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The address, certificate names and authentication of an engine's API."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 

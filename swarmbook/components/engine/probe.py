@@ -1,7 +1,5 @@
 """Probe a node's Docker Engine."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Restart an engine, and roll back its settings if it does not start."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from swarmbook.base.codes import Code

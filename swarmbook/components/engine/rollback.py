@@ -1,7 +1,5 @@
 """Save and restore an engine's previous settings."""
 
-from __future__ import annotations
-
 from swarmbook.components.engine.probe import DROP_IN, ROLLBACK_FOLDER
 from swarmbook.components.engine.settings import SETTINGS
 from swarmbook.ssh.commands import Script, sh

@@ -1,7 +1,5 @@
 """An engine's daemon.json, command line and storage driver."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence

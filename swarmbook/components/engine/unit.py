@@ -1,7 +1,5 @@
 """Parse an engine's command line from its systemd unit files."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 

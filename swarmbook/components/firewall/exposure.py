@@ -1,7 +1,5 @@
 """Test which of the cluster's ports are open to the control host."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import socket

@@ -4,8 +4,6 @@ swarmbook's nftables table can only drop packets: a packet that it accepts still
 Each rule added here carries a marker, and rules without the marker are never changed.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ ports, so other traffic, such as SSH, is unaffected. A drop is final, whatever o
 firewall may still drop a packet that this table accepts.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping, Sequence

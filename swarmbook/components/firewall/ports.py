@@ -1,7 +1,5 @@
 """The ports that the cluster uses, and the sources that may connect to each."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Flag, auto
 

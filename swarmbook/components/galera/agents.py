@@ -1,7 +1,5 @@
 """Probe the members' agents for their roles."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

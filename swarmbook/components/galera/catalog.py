@@ -1,7 +1,5 @@
 """Read a server's databases, accounts and grants."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The database sessions of ``swarmbook sql``."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Real differences are distinguished from differences caused by concurrent DDL.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping

@@ -1,7 +1,5 @@
 """Probe a member for its main ``wsrep`` status variables."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from swarmbook.book.shared_probes import cache_answer

@@ -1,7 +1,5 @@
 """The location of a member's data on its node."""
 
-from __future__ import annotations
-
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 

@@ -1,7 +1,5 @@
 """Compare the declared databases, users and grants with a server's. No database is ever dropped."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Find views, triggers, routines and events whose definer is missing, or lets an account bypass ``read_only``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from swarmbook.agent.system_databases import holds_data_sql

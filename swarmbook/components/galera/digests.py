@@ -4,8 +4,6 @@ The statements run as root over the member's local socket, so they need no accou
 client. Decision 0075 explains the method.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import time

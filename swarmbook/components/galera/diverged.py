@@ -1,7 +1,5 @@
 """Find signs of divergence in a member's data folder: data that was moved aside, or the record of an eviction."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from swarmbook.agent.paths import EVICTED_MARKER

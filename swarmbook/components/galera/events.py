@@ -1,7 +1,5 @@
 """Check that each scheduled event runs on exactly one member."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.base.codes import Code

@@ -1,7 +1,5 @@
 """Extract the cause of a member's exit from its log."""
 
-from __future__ import annotations
-
 import contextlib
 
 from swarmbook.base.errors import SwarmbookError

@@ -5,8 +5,6 @@ standby pair, its data or the other cluster can have a replica position with a h
 number as their own position, and a replica that asks for it would skip to the end of the binary log.
 """
 
-from __future__ import annotations
-
 from swarmbook.agent.replica import CREATE_TABLE
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book

@@ -1,7 +1,5 @@
 """Take running members through the overlap of a CA rotation, so that they restart only once, at its end."""
 
-from __future__ import annotations
-
 import json
 
 from swarmbook.book.book import Book

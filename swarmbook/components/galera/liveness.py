@@ -1,7 +1,5 @@
 """A cheap liveness probe, and the check that a member can stop safely."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 

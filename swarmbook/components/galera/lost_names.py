@@ -1,7 +1,5 @@
 """Report the serving members whose names do not resolve on other nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from swarmbook.base.codes import Code

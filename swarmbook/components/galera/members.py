@@ -1,7 +1,5 @@
 """The names of a Galera cluster's members and services, and commands that reach their containers."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The operator's server settings, from ``mariadb_settings`` and the option files that it names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Save each member's last known position, for recovery after an outage."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 
@@ -16,7 +14,7 @@ def load_positions(cluster: Cluster, database: str) -> dict[str, tuple[str, int]
     try:
         data = json.loads((cluster.folder / _POSITIONS_FILE).read_text(encoding="utf-8"))
         return {str(name): (str(uuid), int(seqno)) for name, (uuid, seqno) in data.get(database, {}).items()}
-    except (OSError, ValueError, TypeError, AttributeError):
+    except OSError, ValueError, TypeError, AttributeError:
         return {}
 
 
@@ -24,7 +22,7 @@ def save_positions(cluster: Cluster, database: str, positions: Mapping[str, tupl
     """Save the UUID and seqno of the serving members, by node."""
     try:
         data = dict(json.loads((cluster.folder / _POSITIONS_FILE).read_text(encoding="utf-8")))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         data = {}
     write_atomic(cluster.folder / _POSITIONS_FILE, json.dumps({**data, database: positions}) + "\n")
 

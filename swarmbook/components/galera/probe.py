@@ -1,7 +1,5 @@
 """Probe each node for the state of its Galera member."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

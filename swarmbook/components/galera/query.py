@@ -1,7 +1,5 @@
 """Run a user's SQL statement on members, as root through the server's Unix socket."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any

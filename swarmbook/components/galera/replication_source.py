@@ -1,7 +1,5 @@
 """The cluster that a standby replicates from."""
 
-from __future__ import annotations
-
 import contextlib
 import zlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Connect to a member as root, through the server's Unix socket."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Validate the init scripts that run once on the bootstrap node."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

@@ -1,7 +1,5 @@
 """Read the certificates and keys with which a member was started."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Name the set-aside data directories that a command is about to delete."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """The servers' settings, from the parameters and the operator's option files."""
 
-from __future__ import annotations
-
 import re
 
 from swarmbook.agent.system_databases import VERIFY_SCHEMA

@@ -1,7 +1,5 @@
 """Derive a member's buffer pool, redo log, gcache and applier threads from its node."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from swarmbook.components.galera.data import data_folder

@@ -1,7 +1,5 @@
 """Check that a standby's nodes can connect to its source."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from swarmbook.base.codes import Code

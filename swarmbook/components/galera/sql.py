@@ -1,7 +1,5 @@
 """SQL connections to a member or the endpoint, through SSH with a client certificate."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Generate the Galera stack: one service per member, with its secrets and settings."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping, Sequence

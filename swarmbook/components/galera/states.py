@@ -1,7 +1,5 @@
 """Track the members' state changes during a step."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time

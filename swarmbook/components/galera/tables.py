@@ -1,7 +1,5 @@
 """Find the tables that Galera does not replicate, and those without a primary key."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Measure the progress of state transfers and upgrades, so that a wait lasts for as long as they advance."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter

@@ -3,8 +3,6 @@
 Root has no network login. It can connect only through a member's Unix socket.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

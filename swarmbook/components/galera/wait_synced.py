@@ -1,7 +1,5 @@
 """Wait until members are Synced, with little load on them."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterable, Mapping

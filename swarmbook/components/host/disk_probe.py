@@ -1,7 +1,5 @@
 """Probe a node's disks."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

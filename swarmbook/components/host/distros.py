@@ -1,7 +1,5 @@
 """The supported operating systems and their package commands."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """The engine's data directory, and the supported engine versions."""
 
-from __future__ import annotations
-
 import re
 
 from swarmbook.base.errors import WorldError

@@ -1,7 +1,5 @@
 """Check the kernel support that an encrypted overlay requires. Docker does not check it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.components.host.engine_data import version_of

@@ -4,8 +4,6 @@ A layout is a stack of layers from the disk upwards. :mod:`swarmbook.components.
 same way, so the remaining work is the difference between the two stacks. This also resumes an interrupted run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

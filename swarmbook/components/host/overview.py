@@ -1,7 +1,5 @@
 """Probes that summarize a machine and its data disk for display."""
 
-from __future__ import annotations
-
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
 

@@ -1,7 +1,5 @@
 """Ownership records on a node, so that swarmbook removes only the resources that it created."""
 
-from __future__ import annotations
-
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.ssh.commands import Script, sh
 

@@ -6,8 +6,6 @@ The later run counts only the packages that the package manager had planned to i
 installed others in the meantime.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

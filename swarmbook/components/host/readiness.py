@@ -1,7 +1,5 @@
 """Wait for a host's first boot and package manager to finish."""
 
-from __future__ import annotations
-
 from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed

@@ -1,7 +1,5 @@
 """Parse a node's resolv.conf."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Iterable
@@ -52,7 +50,7 @@ def _canonical_address(text: str) -> str:
             return str(IPv6Address(text)) if "%" not in text else ""
         # Like glibc, and unlike ipaddress, read 10.1 as 10.0.0.1 and 010 as octal.
         return socket.inet_ntoa(socket.inet_aton(text)) if _IPV4_LIKE.fullmatch(text) else ""
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 

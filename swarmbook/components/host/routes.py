@@ -1,7 +1,5 @@
 """Read the networks that a node uses from its routing table."""
 
-from __future__ import annotations
-
 import json
 
 from swarmbook.model.subnets import Networks

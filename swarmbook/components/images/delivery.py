@@ -1,7 +1,5 @@
 """Build images and send them to the nodes, without a registry."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 

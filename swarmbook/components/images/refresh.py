@@ -1,7 +1,5 @@
 """Rebuild a cluster's images for security updates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

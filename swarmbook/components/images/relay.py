@@ -8,8 +8,6 @@ Workers are never used as a source, because a compromised worker could add image
 manager adds no risk, because a manager can already run anything on every node.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Mapping, Sequence
@@ -113,6 +111,6 @@ ssh -F none -i key -p @{port} -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHo
     try:
         port = number(book.fleet[source].run(serve).stdout.strip())
         received = fan_out(fetch_on, {name: name for name in targets})
-    except (SwarmbookError, ValueError):
+    except SwarmbookError, ValueError:
         return []
     return [name for name, ok in received.items() if ok]

@@ -1,7 +1,5 @@
 """Configure Alertmanager, which runs in Prometheus's container, and test that its notifications are delivered."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import secrets

@@ -1,7 +1,5 @@
 """A client for the Prometheus HTTP API, through SSH."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Generate the Prometheus configuration and alert rules."""
 
-from __future__ import annotations
-
 import re
 from importlib.resources import files
 from typing import Any

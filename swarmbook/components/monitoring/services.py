@@ -1,7 +1,5 @@
 """Generate the stack of Prometheus and its exporters."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A silence is published as a metric on every node, and triggers Alertmanager's in
 silences are not used, because they are lost when it moves to another node, as in a rolling restart.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator

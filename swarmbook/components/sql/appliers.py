@@ -1,7 +1,5 @@
 """Undo a side effect that DDL has on the other members."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Compare definitions as MariaDB prints them. This module does no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import fields, replace

@@ -1,7 +1,5 @@
 """Find the objects that statements may involve."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

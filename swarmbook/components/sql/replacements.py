@@ -4,8 +4,6 @@ Replacements are numbered. The journal holds the number of each object's latest 
 holds the highest number at the time when the statement ran.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

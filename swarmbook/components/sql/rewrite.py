@@ -1,7 +1,5 @@
 """Adapt statements, so that every member of a cluster gets the result of a standalone server. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Read the objects of a MariaDB or MySQL server, and their definitions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from graphlib import TopologicalSorter

@@ -1,7 +1,5 @@
 """A temporary server with the cluster's settings and empty tables, in which statements are tried first."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator, Mapping

@@ -4,8 +4,6 @@ Skipping an ordinary statement loses data, and so does running a down section. A
 if it is unmistakable, and a comment that merely resembles a heading is refused.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

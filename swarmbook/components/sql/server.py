@@ -1,7 +1,5 @@
 """A session on a MariaDB or MySQL server."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Generator, Iterator, Sequence
@@ -83,7 +81,7 @@ class Server:
             cursor.execute(sql, arguments or None)
             return list(cursor.fetchall())
 
-    def raw_rows(self, sql: str) -> Generator[RawRow, None, None]:
+    def raw_rows(self, sql: str) -> Generator[RawRow]:
         """Yield a query's rows as they arrive, with the bytes that the server sends for each value."""
         connection = self.connection
         decoders = connection.decoders

@@ -1,7 +1,5 @@
 """Keep track of the parts of an SQL file that do not run. This module does no I/O."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 

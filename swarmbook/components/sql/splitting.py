@@ -1,7 +1,5 @@
 """Split an SQL script into statements, as the mariadb client does. This module does no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from functools import cache

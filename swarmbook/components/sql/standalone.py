@@ -1,7 +1,5 @@
 """Start a standalone server with the cluster's settings, in a temporary container without a network."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import secrets

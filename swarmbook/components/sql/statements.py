@@ -3,8 +3,6 @@
 Statements are bytes, because a dump may hold binary strings in any character set.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Find the statements that only swarmbook's corrections make safe, so that a stock server refuses them. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

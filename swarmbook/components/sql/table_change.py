@@ -1,7 +1,5 @@
 """An ALTER TABLE statement, and the state of its table before and after it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

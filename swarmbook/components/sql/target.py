@@ -1,7 +1,5 @@
 """The cluster as the target of a migration or a schema change: its writer, its free space and its journal."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator, Mapping

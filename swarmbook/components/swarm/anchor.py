@@ -1,7 +1,5 @@
 """The names of the anchor, an idle container that keeps each node attached to the overlay."""
 
-from __future__ import annotations
-
 ANCHOR_SERVICE = "anchor"
 
 

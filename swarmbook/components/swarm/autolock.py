@@ -3,8 +3,6 @@
 The unlock key is stored in the cluster's folder. It is required whenever a manager's engine starts.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from swarmbook.base.codes import Code

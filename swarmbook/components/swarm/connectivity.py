@@ -1,7 +1,5 @@
 """Find blocked ports and a wrong MTU between the nodes of a running cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from ipaddress import IPv4Address

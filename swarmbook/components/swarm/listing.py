@@ -1,7 +1,5 @@
 """List the swarm's objects through any manager that responds."""
 
-from __future__ import annotations
-
 from typing import Any, TypeVar
 
 from swarmbook.base.errors import WorldError

@@ -4,8 +4,6 @@ If the services did not require the label, the swarm would keep trying to start 
 their image arrives. Each attempt attaches and detaches the overlay, which disturbs the overlay checks of notebook 06.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Probe nodes and managers for the swarm's state."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The stack file fully describes what runs, so the copy in the run's folder is enough to continue without swarmbook.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import json

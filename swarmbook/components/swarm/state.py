@@ -1,7 +1,5 @@
 """The swarm's state, as the nodes and managers report it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Check whether the swarm has finished updating services."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Mapping
 

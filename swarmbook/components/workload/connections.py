@@ -1,7 +1,5 @@
 """Connect the workload to the endpoint on each node, to Consul's names, or to each member."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import socket

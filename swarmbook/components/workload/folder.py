@@ -1,7 +1,5 @@
 """The local folder for a workload's journals and figures."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json

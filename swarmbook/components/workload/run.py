@@ -1,7 +1,5 @@
 """Run the workload on a cluster, and check its commits on every member."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Run a schema change on empty tables in a temporary server, to learn what each statement does."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace

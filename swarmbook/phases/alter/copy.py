@@ -1,7 +1,5 @@
 """The copy of a table: create it with the change, swap it with the original, and clean up."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

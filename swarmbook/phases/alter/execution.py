@@ -1,7 +1,5 @@
 """Run one statement by its method, and record its progress in the journal."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from dataclasses import astuple, replace

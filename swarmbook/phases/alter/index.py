@@ -1,7 +1,5 @@
 """Build non-unique indexes on one member at a time, while the cluster accepts writes."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time

@@ -1,7 +1,5 @@
 """Choose how each statement of a schema change runs. This module does no I/O."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass

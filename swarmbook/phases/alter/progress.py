@@ -1,7 +1,5 @@
 """Use the journal to find the statements that have not run yet, and the leftovers of an interrupted run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Decide whether a change to a table loses data, and whether a copy of the table is safe. This module does no I/O."""
 
-from __future__ import annotations
-
 import re
 
 from swarmbook.components.sql.schema import Column

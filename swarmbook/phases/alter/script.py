@@ -1,7 +1,5 @@
 """Read the statements of a schema change, and give each its ID in the journal."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

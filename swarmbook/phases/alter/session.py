@@ -1,7 +1,5 @@
 """The session in which a script runs, and how a later run rebuilds it to continue the script."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Callable, Mapping, Sequence

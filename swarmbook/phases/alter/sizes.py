@@ -1,7 +1,5 @@
 """The amount of data that a statement may read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from swarmbook.components.sql.dependencies import Catalog

@@ -1,7 +1,5 @@
 """Plan a schema change, run it, and compare the members."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

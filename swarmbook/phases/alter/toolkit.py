@@ -1,7 +1,5 @@
 """Fill the copy of a table, and keep it current, with pt-online-schema-change."""
 
-from __future__ import annotations
-
 import collections
 import re
 import time
@@ -81,7 +79,7 @@ def fill_copy(target: Target, copy: TableCopy, time_zone: str) -> None:
                 elif time.monotonic() - progressed > book.params.wait_timeout:
                     raise TimeoutError
             code = channel.recv_exit_status()
-        except (OSError, EOFError):
+        except OSError, EOFError:
             lines.append("no progress within wait_timeout, or the connection was lost")
     book.transcript.record(
         target.node, f"pt-online-schema-change   # on {table}", code, time.monotonic() - started, shown=False

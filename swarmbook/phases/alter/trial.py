@@ -1,14 +1,12 @@
 """Try a schema change on the latest backup, in the isolated server of a test restore."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json
 import time
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
@@ -145,7 +143,7 @@ def try_on_backup(book: Book) -> CheckTable:
         require_series(book.params.mariadb_version, snapshot, repository_of(book).repository)
         target.require_capacity(snapshot.size)
     node = choose_backup_source(target.agents, len(book.params.members()), target.node)
-    hours = (datetime.now(timezone.utc) - snapshot.time).total_seconds() / 3600
+    hours = (datetime.now(UTC) - snapshot.time).total_seconds() / 3600
     setting = f"snapshot {snapshot.short_id}, {hours:.0f} h old, on {node} with {book.fleet[node].ask(_HARDWARE_PROBE)}"
     with book.cluster.lock(f"{book.phase}: trial"), _restored_server(book, node, snapshot) as (server, session):
         if current_fingerprint(server, state.items) != current:

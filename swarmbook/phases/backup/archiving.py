@@ -1,11 +1,9 @@
 """Archive the binary logs through the control host, for point-in-time restore."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import TypeVar
 
 from swarmbook.base.errors import CommandFailed, OutOfOrder
@@ -72,7 +70,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         }
         source = SshLogSource(book, members)
         chain = find_chain(source.ask, members, contents, owner_of(book), log)
-        template = Segment("", datetime.now(timezone.utc), book.cluster.name, book.params.mariadb_cluster_name)
+        template = Segment("", datetime.now(UTC), book.cluster.name, book.params.mariadb_cluster_name)
         if chain.rollback:
             record_rollback(repository_of(book, patience_s), template, log, chain.number)
         bases = _base_backups(book, contents, log, chain)
@@ -88,7 +86,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         run.archive()
         rows = [_continuity_check(chain), *_archive_checks(book, run, time.monotonic() - started)]
         run.merge(all_members=len(members) == len(book.params.members()) and not book.params.without)
-    values = {BackupMetric.ARCHIVED: datetime.now(timezone.utc), **archive_metrics(run.updated_coverages())}
+    values = {BackupMetric.ARCHIVED: datetime.now(UTC), **archive_metrics(run.updated_coverages())}
     publish_metrics(book, node, values)
     return rows
 
@@ -96,7 +94,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
 def _base_backups(book: Book, contents: Contents, log: BinlogPosition, chain: Chain) -> list[Coverage]:
     """Return the backups from which the archived logs can be replayed, oldest first."""
     # A backup that is dated in the future is used only if there is no other.
-    for backups in (contents.until(datetime.now(timezone.utc)).snapshots, contents.snapshots):
+    for backups in (contents.until(datetime.now(UTC)).snapshots, contents.snapshots):
         coverages = coverage_of(backups, contents.segments, owner_of(book))
         if usable := base_backups(coverages, log, book.params.archive_days, chain.history):
             return usable

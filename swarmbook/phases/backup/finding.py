@@ -1,7 +1,5 @@
 """Find statements in the archive, so that a restore can stop just before a mistake."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Iterator, Sequence

@@ -1,12 +1,10 @@
 """Restore a backup in an isolated container, replay the archive on it, and read every table."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import partial
 
 from swarmbook.agent.system_databases import SYSTEM_DATABASES
@@ -156,11 +154,11 @@ def prove(book: Book) -> Table | list[Check]:
         ]
         rows += comparison
         if all(row.ok for row in rows):
-            publish_metric(book, node, BackupMetric.VERIFIED, datetime.now(timezone.utc) if planned else snapshot.time)
+            publish_metric(book, node, BackupMetric.VERIFIED, datetime.now(UTC) if planned else snapshot.time)
             if has_compared:
-                publish_metric(book, node, BackupMetric.PROVEN, datetime.now(timezone.utc))
+                publish_metric(book, node, BackupMetric.PROVEN, datetime.now(UTC))
         else:
-            publish_metric(book, node, BackupMetric.FAILED_TEST, datetime.now(timezone.utc))
+            publish_metric(book, node, BackupMetric.FAILED_TEST, datetime.now(UTC))
     book.keep_files(
         {
             "backup-tables.json": json.dumps(
@@ -187,7 +185,7 @@ def _publishing_failure(book: Book, node: str) -> Iterator[None]:
         yield
     except SwarmbookError as error:
         if error.code in FAILED_PROOFS:
-            publish_metric(book, node, BackupMetric.FAILED_TEST, datetime.now(timezone.utc))
+            publish_metric(book, node, BackupMetric.FAILED_TEST, datetime.now(UTC))
         raise
 
 

@@ -1,13 +1,11 @@
 """Stream mariadb-backup from a member into restic on the control host."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 import statistics
 import time
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -166,7 +164,7 @@ class TakeBackup(Step[RepositoryState, Params]):
         existing = contents_of(book, required=params.backup_maintain)
         contents = existing or Contents()
         refuse_reserved_repository(book, contents)
-        opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), timezone.utc)
+        opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), UTC)
         seen = RepositoryState(
             repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.segments),
             owner=owner_of(book), takes_backup=not params.backup_maintain, token=_TOKENS.get(book),
@@ -227,7 +225,7 @@ class TakeBackup(Step[RepositoryState, Params]):
                 # Backups with later dates must not displace the new backup. They stay until those dates have passed.
                 taken = backup_taken_by(book, contents)
                 candidates = contents.until(taken.time).snapshots if taken else contents.snapshots
-                start = datetime.now(timezone.utc) - timedelta(days=wanted.archive_days)
+                start = datetime.now(UTC) - timedelta(days=wanted.archive_days)
                 backups, segments = expired_by_policy(
                     candidates, contents.segments, seen.owner, wanted.backup_keep, start
                 )
@@ -342,9 +340,7 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str, contents
     params = book.params
     member = member_name(params, node)
     token = secrets.token_hex(8)
-    template = Snapshot(
-        "", datetime.now(timezone.utc), book.cluster.name, params.mariadb_cluster_name, member, token=token
-    )
+    template = Snapshot("", datetime.now(UTC), book.cluster.name, params.mariadb_cluster_name, member, token=token)
 
     def run(sink: Sink) -> tuple[bool, str]:
         def validating_sink(chunk: bytes) -> None:

@@ -1,7 +1,5 @@
 """Check when certificates expire."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from pathlib import Path
 

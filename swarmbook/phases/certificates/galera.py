@@ -1,7 +1,5 @@
 """Check the certificates of the Galera members."""
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.components.galera.members import member_name

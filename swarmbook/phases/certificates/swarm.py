@@ -1,7 +1,5 @@
 """Check the certificates of Docker and Consul."""
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.book.step import look
 from swarmbook.model.checks import CheckTable

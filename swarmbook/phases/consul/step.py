@@ -1,7 +1,5 @@
 """Deploy Consul servers on the managers, and client agents on the other nodes."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import posixpath

@@ -1,7 +1,5 @@
 """The commands that carry out each approved removal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from swarmbook.components.firewall.host_firewall import remove_rules

@@ -1,7 +1,5 @@
 """Decide what to remove from each node. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 

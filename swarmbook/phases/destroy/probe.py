@@ -1,7 +1,5 @@
 """Probe a node for everything that swarmbook installed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """List and remove what swarmbook installed."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The faults, and how each is injected."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial

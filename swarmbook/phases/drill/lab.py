@@ -1,7 +1,5 @@
 """Control a lab's machines and members from outside."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time

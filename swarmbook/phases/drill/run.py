@@ -1,7 +1,5 @@
 """Run one drill: start the workload, inject the fault, and check every member."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import threading

@@ -1,7 +1,5 @@
 """Inject faults in which nothing crashes. Each function returns the nodes whose members must stop serving."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

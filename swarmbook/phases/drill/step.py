@@ -1,7 +1,5 @@
 """Show the drill's target, run the drill, and display the results."""
 
-from __future__ import annotations
-
 import json
 import random
 from dataclasses import asdict

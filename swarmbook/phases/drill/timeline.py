@@ -1,7 +1,5 @@
 """Derive detection and recovery times from the members' reports. This module does no I/O."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Start the writer election."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 

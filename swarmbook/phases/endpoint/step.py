@@ -1,7 +1,5 @@
 """Deploy HAProxy on every node."""
 
-from __future__ import annotations
-
 import hashlib
 import math
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Test the endpoint on every node, as an application connects."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Configure each engine, and its API over mutual TLS."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Apply firewall rules, with an automatic rollback unless a new SSH connection confirms them."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Install a firewall that opens the cluster's ports to its nodes only."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Create the declared databases, accounts and grants. The servers receive only password hashes."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Bootstrap, join and update members."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

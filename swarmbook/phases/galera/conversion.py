@@ -1,7 +1,5 @@
 """Phase 07: convert MyISAM and Aria tables to InnoDB."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code

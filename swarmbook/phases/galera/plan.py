@@ -1,7 +1,5 @@
 """Plan the changes that make every member serve. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.base.codes import Code

@@ -1,7 +1,5 @@
 """Bootstrap the first Galera member, and join the others."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Verify every member over SQL with TLS."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Find what would break on Galera. Nothing is changed, and no cluster is needed."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

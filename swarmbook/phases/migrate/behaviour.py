@@ -1,7 +1,5 @@
 """Find what would behave differently on the cluster, although the rows and definitions are equal."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import pairwise

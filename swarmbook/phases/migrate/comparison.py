@@ -1,7 +1,5 @@
 """Compare the rows and definitions of the cluster with those of a source."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 mariadb-dump is not used, because it rounds FLOAT values to six digits. Instead, the source formats each row as SQL.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 import pymysql

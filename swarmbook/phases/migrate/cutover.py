@@ -1,7 +1,5 @@
 """Switch the writes from the source to the cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Decide which of the server's warnings mean that it has stored other data than a file holds. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The patterns here only skip or refuse statements. The rehearsal finds out what the other statements change.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 The patterns here only skip or adapt statements, and suggest what to replace. A server finds out what they change.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Open a dump file, and recognize the program that wrote it."""
 
-from __future__ import annotations
-
 import bz2
 import contextlib
 import gzip

@@ -1,7 +1,5 @@
 """Import a dump into a running cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Lock a source's accounts and disable its events. Unlike read_only, both survive a restart."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A finding about the source of a migration."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum
 

@@ -1,7 +1,5 @@
 """The two ways to import a file: through the stock client on a temporary server, or directly."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Callable, Iterator, Sequence

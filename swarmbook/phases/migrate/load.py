@@ -1,7 +1,5 @@
 """Run the statements of an import or a copy on the writer."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator

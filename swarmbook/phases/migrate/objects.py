@@ -1,7 +1,5 @@
 """Read a source's definitions, create them in the cluster, and compare the two sides."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping

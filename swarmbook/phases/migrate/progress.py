@@ -1,7 +1,5 @@
 """The journal's entries for migrations from a server."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any

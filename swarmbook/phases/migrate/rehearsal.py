@@ -1,7 +1,5 @@
 """Try the statements of a load against the existing definitions in a temporary server, before anything is dropped."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Replicate from the source. The agent of the elected member runs the replica, as on a standby."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Connect to the server that is being migrated, and read it at one point in time."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import ssl

@@ -1,7 +1,5 @@
 """Find out what the stock client makes of a file, in a temporary server that holds the cluster's definitions."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Advance a migration from a running server to the stage given in ``migrate_stage``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 

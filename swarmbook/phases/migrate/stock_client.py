@@ -1,7 +1,5 @@
 """Give a file's statements to the stock client, on a temporary standalone server."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import time

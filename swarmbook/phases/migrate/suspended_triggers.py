@@ -3,8 +3,6 @@
 The journal holds their definitions meanwhile, so the next import restores them after an interruption.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """Make the source replicate from the cluster after a cutover, and move the writes back to the source."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Create the monitoring account and Consul token, with minimal privileges."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

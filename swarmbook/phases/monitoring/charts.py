@@ -1,7 +1,5 @@
 """Chart the last minutes of metrics."""
 
-from __future__ import annotations
-
 import time
 
 from swarmbook.book.book import Book

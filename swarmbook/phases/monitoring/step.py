@@ -1,7 +1,5 @@
 """Deploy Prometheus and the exporters."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

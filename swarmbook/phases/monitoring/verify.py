@@ -1,7 +1,5 @@
 """Verify the scrape targets, the alert rules and the listening ports."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 

@@ -6,8 +6,6 @@ half a minute, or until the containers restart (https://github.com/moby/moby/iss
 Database members that had all crashed at once could not find each other for this reason.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -6,8 +6,6 @@ container. No packets then pass between the two nodes until the engines' next fu
 all engines have joined by then.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Locate the anchor containers on the overlay, and ping between them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial

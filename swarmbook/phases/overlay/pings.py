@@ -1,7 +1,5 @@
 """Build and evaluate pings of three sizes. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Create the overlay network."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 from collections.abc import Mapping, Sequence

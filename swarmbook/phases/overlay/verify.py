@@ -1,7 +1,5 @@
 """Verify the overlay between every two nodes."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Partition, format and mount the second disk."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace

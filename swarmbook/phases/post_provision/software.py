@@ -1,7 +1,5 @@
 """Update the system, and install the required packages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

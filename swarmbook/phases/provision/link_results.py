@@ -1,7 +1,5 @@
 """Schedule the connection tests between nodes, and track their results. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field

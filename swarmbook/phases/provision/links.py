@@ -6,8 +6,6 @@ A slow machine must not be mistaken for a closed port, so a single test has no t
 its tests has produced a result for a while. Unanswered tests are repeated as long as the rounds make progress.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Check that a node's kernel supports the packet filtering that Docker and swarmbook's firewall need."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from swarmbook.ssh.commands import sh

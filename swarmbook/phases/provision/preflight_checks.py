@@ -1,7 +1,5 @@
 """Check that every machine meets the requirements. Nothing is changed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Probe a node before anything is installed on it."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Create the SSH key, show the price, and create or cancel the machines."""
 
-from __future__ import annotations
-
 import contextlib
 import tempfile
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Collect every member's position."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Mapping

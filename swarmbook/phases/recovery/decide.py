@@ -6,8 +6,6 @@ The rule is :func:`swarmbook.agent.positions.choose_bootstrap_member`, which the
 control host knows: the positions that swarmbook recorded while the members were serving.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

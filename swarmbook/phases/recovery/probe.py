@@ -1,7 +1,5 @@
 """Probe a member's position after an outage."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

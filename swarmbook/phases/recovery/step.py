@@ -1,7 +1,5 @@
 """Choose a member, bootstrap from it once, and join the others."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Install restored data as the data directory, with a new cluster UUID."""
 
-from __future__ import annotations
-
 import uuid
 
 from swarmbook.book.book import Book

@@ -1,7 +1,5 @@
 """Probe each node for the data that a restore would replace."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from swarmbook.components.galera.data import RESTORED_FILE, data_folder

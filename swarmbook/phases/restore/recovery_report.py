@@ -1,7 +1,5 @@
 """Record the outcome of a disaster recovery."""
 
-from __future__ import annotations
-
 import time
 
 from swarmbook.book.book import Book

@@ -1,7 +1,5 @@
 """Restore one database or table into a new database, while the cluster keeps serving."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code

@@ -1,7 +1,5 @@
 """Fetch and prepare a backup, then stop the members and replace their data."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Settle a restore's target before it is planned."""
 
-from __future__ import annotations
-
 from swarmbook.base.terminal import say
 from swarmbook.base.text import format_count
 from swarmbook.book.book import Book

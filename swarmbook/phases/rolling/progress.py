@@ -1,7 +1,5 @@
 """The progress of a rolling change, which the nodes keep so that any control host can continue it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Any
@@ -41,7 +39,7 @@ def load_progress(book: Book) -> Progress | None:
             str(data.get("drained", "")),
             str(data.get("database", "")),
         )
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return None
 
 

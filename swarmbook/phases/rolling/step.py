@@ -1,7 +1,5 @@
 """Change every node in turn, with a health check before each and at the end."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from weakref import WeakKeyDictionary

@@ -1,7 +1,5 @@
 """Restart one node's member, engine or system."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Mapping
 from functools import partial

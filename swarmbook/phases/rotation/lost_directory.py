@@ -3,8 +3,6 @@
 The lost CAs stay trusted until their rotation has finished, so that the nodes can change one at a time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Choose the credentials that a rotation replaces. This module does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from swarmbook.base.errors import UsageError

@@ -1,7 +1,5 @@
 """Refuse to rotate the CAs that several databases on one swarm share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from swarmbook.base.errors import UsageError, WorldError

@@ -1,7 +1,5 @@
 """The credentials that rotate in two stages: the passwords and the database CA."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from swarmbook.base.errors import OutOfOrder

@@ -1,7 +1,5 @@
 """Generate new secrets and CAs in the cluster's folder, and replace the swarm's own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from weakref import WeakKeyDictionary

@@ -1,7 +1,5 @@
 """List the cluster's actual nodes, managers, Consul agents and members."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial

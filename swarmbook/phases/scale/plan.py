@@ -1,7 +1,5 @@
 """Plan the order of removals. This module does no I/O."""
 
-from __future__ import annotations
-
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.text import join_with_verb

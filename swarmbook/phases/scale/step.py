@@ -1,7 +1,5 @@
 """Remove one node at a time, with a health check before each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from swarmbook.base.errors import WorldError

@@ -1,7 +1,5 @@
 """Show what a set-aside directory holds that the cluster lacks."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Run a temporary server on a copy of a set-aside directory."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Find the objects whose definitions differ between the copy of a directory and the cluster."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

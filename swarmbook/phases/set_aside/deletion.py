@@ -1,7 +1,5 @@
 """Delete a set-aside directory."""
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step
 from swarmbook.components.galera.data import data_folder

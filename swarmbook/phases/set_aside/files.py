@@ -1,7 +1,5 @@
 """The private files in which a comparison leaves its findings, outside the run's record."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable, Iterator

@@ -1,11 +1,9 @@
 """List the set-aside directories, with their age, size and cause."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from swarmbook.agent.paths import SERVER_STATUS, SET_ASIDE_CAUSE, SET_ASIDE_NAME_FORMAT
 from swarmbook.agent.positions import LOST_VOTE_ERRORS, SetAsideCause
@@ -122,7 +120,7 @@ def _parse_listing(facts: Facts) -> Listing | None:
 
 def _age_s(name: str, now: int) -> int | None:
     with contextlib.suppress(ValueError):
-        created = datetime.strptime(name, SET_ASIDE_NAME_FORMAT).replace(tzinfo=timezone.utc)
+        created = datetime.strptime(name, SET_ASIDE_NAME_FORMAT).replace(tzinfo=UTC)
         return max(now - int(created.timestamp()), 0)
     return None
 

@@ -1,7 +1,5 @@
 """Read the transactions in a datadir's binary logs, as ``mariadb-binlog`` prints them."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable, Mapping

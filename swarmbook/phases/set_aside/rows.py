@@ -4,8 +4,6 @@ Rows are identified by the hash of all their values, so a table needs no key, an
 first compare buckets of rows, and send only the rows of the buckets that differ.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Generator, Iterator, Sequence
@@ -93,7 +91,7 @@ class _Source:
         hashes = f"SELECT {self._hash} AS hash FROM {quote(*self.table)}"  # noqa: S608 - quoted
         return set(self.server.rows(f"SELECT hash % {_BUCKETS}, COUNT(*), SUM(hash) FROM ({hashes}) t GROUP BY 1"))  # noqa: S608
 
-    def rows(self, buckets: set[int]) -> Generator[RawRow, None, None]:
+    def rows(self, buckets: set[int]) -> Generator[RawRow]:
         """Yield the rows of some buckets, sorted by their hash, which is their first value."""
         values = ", ".join([self._hash, *(column.expression for column in self.columns)])
         condition = f"{self._hash} % {_BUCKETS} IN ({', '.join(map(str, sorted(buckets)))})"

@@ -1,7 +1,5 @@
 """Find the transactions in a directory's binary logs that a member's logs do not have."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from enum import Enum

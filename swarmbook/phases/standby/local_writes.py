@@ -3,8 +3,6 @@
 A restore starts a new binary log, so the restored member's logs list every later write, even after a restart.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

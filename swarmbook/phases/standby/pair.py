@@ -1,7 +1,5 @@
 """Observe a standby and its source together."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """Probe a member's GTIDs and replication source."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

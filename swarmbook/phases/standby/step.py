@@ -1,7 +1,5 @@
 """Start replicating from another cluster."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from swarmbook.base.codes import Code
@@ -259,7 +257,7 @@ def _fence_new_standby(book: Book, seen: ReplicationPair) -> str:
             next="swarmbook status PARAMS",
         )
         return start_position(replace(seen, local_writes=find_local_writes(book, seen.standby, seen.source)))
-    except (SwarmbookError, KeyboardInterrupt):
+    except SwarmbookError, KeyboardInterrupt:
         write_source_row(book, seen.standby, seen.standby.row or replace(fence, enabled=False))
         raise
 

@@ -1,7 +1,5 @@
 """Promote a standby."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from swarmbook.base.codes import Code
@@ -246,7 +244,7 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
                 )
             last = _wait_until_fenced(source_side, seen)
             _wait_until_applied(book, seen.source.domain, last, wanted)
-        except (SwarmbookError, KeyboardInterrupt):
+        except SwarmbookError, KeyboardInterrupt:
             write_source_row(source_side, seen.upstream, SourceRow(wanted.standby_name, enabled=False))
             raise
 

@@ -1,7 +1,5 @@
 """A form that validates and saves a parameter file."""
 
-from __future__ import annotations
-
 import json
 import typing
 from collections.abc import Mapping

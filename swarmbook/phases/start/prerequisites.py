@@ -1,7 +1,5 @@
 """Preview the cluster, and check the control host's prerequisites."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import os
 import platform

@@ -1,7 +1,5 @@
 """Form the swarm and deliver the images in parallel."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from swarmbook.book.book import Book

@@ -1,7 +1,5 @@
 """Deliver the Consul and MariaDB images to the nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 

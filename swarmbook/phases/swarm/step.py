@@ -1,7 +1,5 @@
 """Form the swarm, and promote its managers."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from dataclasses import replace

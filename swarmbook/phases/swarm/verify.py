@@ -1,7 +1,5 @@
 """Verify the swarm."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from swarmbook.base.codes import Code

@@ -1,7 +1,5 @@
 """Kill a lab's writer while the workload runs."""
 
-from __future__ import annotations
-
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, display

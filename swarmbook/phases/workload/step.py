@@ -1,7 +1,5 @@
 """Log in at the endpoint, run the workload, and check its commits."""
 
-from __future__ import annotations
-
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look

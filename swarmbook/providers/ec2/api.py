@@ -4,8 +4,6 @@ Calls are retried after network errors, rate limiting and server errors. An orde
 If the response to an order is lost, EC2 may still have accepted it, so :class:`OrderUncertain` is raised.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import re

@@ -1,7 +1,5 @@
 """Read AWS credentials from the environment or a profile."""
 
-from __future__ import annotations
-
 import configparser
 import os
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Resolve ``ec2_image: debian-13`` to Debian's current image, and keep that image for the cluster."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Launch and terminate EC2 instances idempotently."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 import uuid

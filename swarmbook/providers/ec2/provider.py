@@ -5,8 +5,6 @@ order includes the tags, so they are never missing. The provider changes no netw
 the cluster's own.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import time

@@ -1,7 +1,5 @@
 """Check the instances' security groups before an order, and manage the group that ``ec2_ssh_from`` requests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from ipaddress import IPv4Network, collapse_addresses
 from typing import Any

@@ -1,7 +1,5 @@
 """Types for EC2 requests and responses."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Resolve the SSH routes and keys for the hosts of the generic provider."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The generic provider, for your own hosts. It never creates, starts or removes a host."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

@@ -1,7 +1,5 @@
 """Lab machines that boot like cloud guests, with the real cloud-init. docs/internals/cloud-simulator.md lists their traits."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Lab machines that simulate your own hosts, with a sudo user and a known SSH key."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Mapping

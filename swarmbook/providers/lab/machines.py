@@ -1,7 +1,5 @@
 """Containers that act as machines, with systemd, sshd, a second disk and a bridge address."""
 
-from __future__ import annotations
-
 import ipaddress
 import random
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Choose the kernel privileges of a lab machine."""
 
-from __future__ import annotations
-
 from swarmbook.docker.capabilities import CAPABILITIES, missing_capabilities
 from swarmbook.docker.containers import Privileges
 

@@ -1,7 +1,5 @@
 """The lab provider."""
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Sequence

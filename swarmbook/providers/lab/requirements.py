@@ -1,7 +1,5 @@
 """A lab's requirements, which are checked before Docker is installed or any image is built."""
 
-from __future__ import annotations
-
 import platform
 import shutil
 import subprocess

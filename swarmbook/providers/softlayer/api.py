@@ -8,8 +8,6 @@ Writes are never retried. If the response to an order is lost, SoftLayer may sti
 :class:`OrderUncertain` is raised.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 import time

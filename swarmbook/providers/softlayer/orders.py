@@ -1,7 +1,5 @@
 """Order and cancel SoftLayer instances, and handle lost responses safely."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import Protocol, TypeVar
 

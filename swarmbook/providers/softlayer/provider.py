@@ -6,8 +6,6 @@ need a second call, which an interrupted run may never make. To avoid duplicate 
 instance before ordering it, and again after a lost response.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from functools import cached_property, partial

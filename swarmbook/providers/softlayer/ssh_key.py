@@ -1,7 +1,5 @@
 """Register the cluster's SSH key in the account, and find it again by its label."""
 
-from __future__ import annotations
-
 import contextlib
 
 from swarmbook.base.errors import ForeignData, OrderUncertain, ProviderError

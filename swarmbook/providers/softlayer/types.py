@@ -1,7 +1,5 @@
 """Types for SoftLayer requests and responses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -3,8 +3,6 @@
 Peer checks must be brief, because the agent's status expires after a second.
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The commands in a member's container, and how its supervisor reads the other members' answers."""
 
-from __future__ import annotations
-
 import json
 import select
 import socket

@@ -1,7 +1,5 @@
 """The commit index, which maps each second to the last transaction committed before that second."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import cast

@@ -1,7 +1,5 @@
 """The checks that a member registers with Consul, and its connection to Consul."""
 
-from __future__ import annotations
-
 import http.server
 import json
 import socket

@@ -1,7 +1,5 @@
 """Commits are flushed to disk, except while a member catches up."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

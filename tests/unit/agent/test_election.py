@@ -1,7 +1,5 @@
 """The writer election: single decisions, and a cluster model that must never have two writers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The agent stops a server only if it stays disconnected from its group."""
 
-from __future__ import annotations
-
 from signal import SIGKILL, SIGTERM
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """EVS timeouts are long while the membership changes, and short once it is stable."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The agent's HTTP server, and its tracking of which pollers have seen a response."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

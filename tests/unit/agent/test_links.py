@@ -1,7 +1,5 @@
 """Detecting that another member's server has exited, from its closed connection."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The agent's polling interval."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

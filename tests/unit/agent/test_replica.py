@@ -1,7 +1,5 @@
 """A standby's replica: parsing its state, choosing its start position, and retrying other source addresses."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The profiling log records the target and duration of each call to a host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The error catalogue: its entries are well-formed, reproduced by a test, and found by error code."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every error code is used, and no code branches on the wording of an error."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

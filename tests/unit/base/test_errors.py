@@ -1,7 +1,5 @@
 """The error hierarchy: its documentation, exit codes, messages and pickling."""
 
-from __future__ import annotations
-
 import pickle
 import re
 

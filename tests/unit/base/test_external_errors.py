@@ -3,8 +3,6 @@
 An adapter is a module that imports a library. The first test fails for a new adapter that is not listed here.
 """
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import errno

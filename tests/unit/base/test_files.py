@@ -1,7 +1,5 @@
 """Files are written atomically, and have their mode from the start."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

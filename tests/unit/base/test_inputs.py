@@ -1,7 +1,5 @@
 """Every format accepts the common encodings and line endings, and refuses oversized input in a short message."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

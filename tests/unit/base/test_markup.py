@@ -1,7 +1,5 @@
 """HTML escaping, format versions, and the run's folder."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The kernels of a run share probe results briefly, until something changes."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """A proxy's password is masked in every process, without masking ordinary words."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

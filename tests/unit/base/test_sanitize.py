@@ -1,7 +1,5 @@
 """Untrusted text is sanitized on input and again on output."""
 
-from __future__ import annotations
-
 import ast
 import io
 import unicodedata

@@ -1,7 +1,5 @@
 """Resolving, validating and masking secrets."""
 
-from __future__ import annotations
-
 import base64
 import copy
 import hashlib

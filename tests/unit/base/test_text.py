@@ -1,7 +1,5 @@
 """Plurals, truncation, and subject-verb agreement in messages."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

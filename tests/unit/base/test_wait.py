@@ -1,7 +1,5 @@
 """A wait has a timeout, polls quickly at first, and reports the last observed state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

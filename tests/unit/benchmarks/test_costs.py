@@ -1,7 +1,5 @@
 """The profile of `make bench`: kernel counters are matched to the steps of a run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

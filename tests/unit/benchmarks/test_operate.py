@@ -1,7 +1,5 @@
 """Parsing and reporting in `make bench WHAT=operate`. The measurements themselves need a lab."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.operate import ChangeResult, parse_transaction_rate, summary

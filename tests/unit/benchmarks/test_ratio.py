@@ -1,7 +1,5 @@
 """The comparison with saved benchmark results that CI prints."""
 
-from __future__ import annotations
-
 from benchmarks.ratio import Comparison, plot, verdict
 
 

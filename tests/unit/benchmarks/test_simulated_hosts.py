@@ -1,7 +1,5 @@
 """The benchmark with simulated SSH hosts."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

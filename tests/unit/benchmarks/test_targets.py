@@ -1,7 +1,5 @@
 """The speed targets that `make bench` reports."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks.build import RunTimings, SizeResult

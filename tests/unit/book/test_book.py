@@ -1,7 +1,5 @@
 """The step cycle: observe, plan, apply under the lock, observe again, and verify."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """The notebooks' exploration cells, and the links from one notebook to the next."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Approving a plan with a typed word, a digest or --yes, and how the ledger records the approval."""
 
-from __future__ import annotations
-
 import hashlib
 import sys
 from collections.abc import Callable

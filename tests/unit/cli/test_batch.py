@@ -1,7 +1,5 @@
 """What a batch refuses before it starts, and how its plans are approved together or individually."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

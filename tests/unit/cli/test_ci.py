@@ -1,7 +1,5 @@
 """The CI templates match their schemas, use existing commands and approve the right plan."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Properties that all commands share."""
 
-from __future__ import annotations
-
 import io
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tab completion in real bash, zsh and fish shells. The suggestions come from local files."""
 
-from __future__ import annotations
-
 import os
 import pty
 import select
@@ -42,7 +40,9 @@ def test_tab_completes_commands_and_names(shell: str, prefix: str, completed: st
     require_programs(shell)
     command, setup = SHELLS[shell]
     terminal, device = pty.openpty()
-    process = subprocess.Popen(command, env=environment, stdin=device, stdout=device, stderr=device, start_new_session=True)
+    process = subprocess.Popen(
+        command, env=environment, stdin=device, stdout=device, stderr=device, start_new_session=True
+    )
     os.close(device)
     output = b""
     try:

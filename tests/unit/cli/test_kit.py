@@ -1,7 +1,5 @@
 """Exporting and importing recovery kits, with the real age program."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,7 @@
 """The commit to which `restore-kit` recovers if a clock was wrong."""
 
 import re
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -14,7 +14,7 @@ from swarmbook.model.pitr import parse_target, plan_restore
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.phases.restore.recovery_report import gap_warning
 
-NOW = datetime(2030, 3, 1, tzinfo=timezone.utc)
+NOW = datetime(2030, 3, 1, tzinfo=UTC)
 HISTORY = "5e1d9c0a-0000-4000-8000-000000000001"
 OWNER = "lab/galera"
 COMMON = {"cluster": "lab", "database": "galera", "source": "7-7"}

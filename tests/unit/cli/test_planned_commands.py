@@ -1,6 +1,6 @@
 """`swarmbook plan --for COMMAND` plans the notebooks and parameters that the command runs."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 from click.testing import CliRunner
@@ -15,7 +15,7 @@ from swarmbook.state.cluster import Cluster
 BUILD = "01 02 03 04 05 06 07 08"
 BACKUP = Snapshot(
     "b",
-    datetime(2020, 1, 1, tzinfo=timezone.utc),
+    datetime(2020, 1, 1, tzinfo=UTC),
     "lab",
     "galera",
     position="a2b41c1f:10",

@@ -1,7 +1,5 @@
 """Scheduled commands: systemd units, the cron line, and reporting each problem only once."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

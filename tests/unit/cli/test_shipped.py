@@ -1,7 +1,5 @@
 """A project is created, compared and upgraded without losing the user's changes."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

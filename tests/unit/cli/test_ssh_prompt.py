@@ -1,7 +1,5 @@
 """The prompt and the terminal title of ``swarmbook ssh``."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The steps that share StackStep: plans for nodes that do not exist yet, and the order of the commands."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import MagicMock

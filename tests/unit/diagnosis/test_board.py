@@ -1,7 +1,5 @@
 """The status board: how it displays node states, and that it keeps running after errors."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Sequence

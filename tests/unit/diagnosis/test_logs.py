@@ -1,12 +1,10 @@
 """Log collection without machines: times, size limits, masking, unreachable nodes, and the script run locally."""
 
-from __future__ import annotations
-
 import concurrent.futures
 import subprocess
 import threading
 from collections.abc import Callable, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -23,7 +21,7 @@ from swarmbook.params import Params
 from swarmbook.ssh.hosts import Host, Output
 from swarmbook.testing.errors import raises
 
-NOW = datetime(2026, 11, 25, 3, 0, tzinfo=timezone.utc)
+NOW = datetime(2026, 11, 25, 3, 0, tzinfo=UTC)
 
 
 @pytest.mark.parametrize(

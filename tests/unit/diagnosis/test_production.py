@@ -1,7 +1,5 @@
 """The requirements for production, checked against given facts."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """`status` reports a cluster that the command `standby` has left read-only."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Selecting the relevant lines from logs that were recorded on lab machines."""
 
-from __future__ import annotations
-
 from swarmbook.diagnosis.symptoms import MAX_LINES, Section, pick_relevant_lines
 
 ENGINE = """2026-11-25T02:59:40+00:00 l1 containerd[395]: time="2026-11-25T02:59:40.796234400Z" level=error msg="failed to load cni during init, please check CRI plugin status before setting up network for pods" error="cni config load failed"

@@ -1,7 +1,5 @@
 """The Docker SDK adapter, tested against a fake engine on a local port."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import threading

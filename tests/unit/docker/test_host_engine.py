@@ -1,7 +1,5 @@
 """Installing packages on this computer, and stopping its Docker Engine."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

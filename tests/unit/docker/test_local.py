@@ -1,7 +1,5 @@
 """A node's engine is never mistaken for the local one, and an unreachable engine is not treated as empty."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

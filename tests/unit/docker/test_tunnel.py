@@ -1,7 +1,5 @@
 """The path and the privacy of a forwarded engine's socket."""
 
-from __future__ import annotations
-
 import os
 import socket
 from pathlib import Path

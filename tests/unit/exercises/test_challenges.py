@@ -1,7 +1,5 @@
 """The challenges' data, selection and scoring, and the commands that need no lab."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The checks in the exercise notebooks that can be tested without a lab."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

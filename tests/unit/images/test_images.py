@@ -1,7 +1,5 @@
 """Image tags, which hash the build inputs and the built content, and the delivery of images to nodes."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A Consul release is installed only with a valid signature. Uses real gpg, test keys and a loopback server."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

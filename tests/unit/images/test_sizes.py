@@ -1,7 +1,5 @@
 """The size of an image, broken down by package."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 import tempfile

@@ -1,7 +1,5 @@
 """Each inventory format yields the same hosts as its native tool, and settings that are not imported are reported."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Reading hosts from Ansible, Terraform, CSV and SSH files. Errors name the line."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The fields of a change: how they are checked, stored and compared."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Rendering tables, and reporting failed checks."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The deployed software is recorded in a run's ledger, and as resolved dependencies in its signed envelope."""
 
-from __future__ import annotations
-
 import base64
 import json
 import subprocess

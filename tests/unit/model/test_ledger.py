@@ -1,7 +1,5 @@
 """The ledger's hash chain supports concurrent writers, survives kills, and reveals every modification."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

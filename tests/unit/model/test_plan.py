@@ -1,7 +1,5 @@
 """A plan's canonical encoding, its digest, and the changes that it allows."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections import Counter

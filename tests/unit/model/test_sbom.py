@@ -1,7 +1,5 @@
 """Bills of materials, validated against the CycloneDX schema by the official library."""
 
-from __future__ import annotations
-
 import json
 from importlib import metadata
 from typing import Any

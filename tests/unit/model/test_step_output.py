@@ -1,7 +1,5 @@
 """A step's structured output is complete, small and masked. A read-only step's output is reproducible."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """People see display titles, while JSON output and run records keep the IDs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

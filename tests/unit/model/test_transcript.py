@@ -1,7 +1,5 @@
 """The transcript is masked, counts polls, and keeps the order of the requests."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

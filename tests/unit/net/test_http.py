@@ -1,7 +1,5 @@
 """HTTP responses are limited in size and time, and redirects are not followed."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

@@ -1,7 +1,5 @@
 """TLS to nodes verifies the node's name and the certificate's purpose, at any address."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import socket

@@ -4,8 +4,6 @@ A static walk follows names from the notebook's cells through ``swarmbook.phases
 the book reads on behalf of a step.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import json

@@ -3,8 +3,6 @@
 The parameters are found by introspection, so new parameters are covered too.
 """
 
-from __future__ import annotations
-
 import ast
 import typing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The commands shown in an executed notebook use the names of its cluster."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

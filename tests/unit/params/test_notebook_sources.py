@@ -1,7 +1,5 @@
 """What swarmbook concludes from a notebook's name and source."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import nbformat

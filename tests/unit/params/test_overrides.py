@@ -1,7 +1,5 @@
 """``-p NAME=VALUE`` overrides the file's value, is validated by the same schema, and is named in errors."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

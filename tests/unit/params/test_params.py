@@ -1,7 +1,5 @@
 """Parameter errors are reported together, each with its line and fix, and never echo a secret."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

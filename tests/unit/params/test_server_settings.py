@@ -1,7 +1,5 @@
 """Custom MariaDB settings: which are accepted, and which are refused because they would break the cluster."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

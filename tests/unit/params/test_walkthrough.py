@@ -1,7 +1,5 @@
 """Converting the walkthrough's swarm.conf to a parameter file, without executing it or echoing passwords."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

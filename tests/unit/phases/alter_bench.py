@@ -1,7 +1,5 @@
 """Run the step of `alter` with standalone servers in place of the cluster and the temporary server."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass
 from pathlib import Path

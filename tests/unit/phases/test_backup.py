@@ -1,7 +1,5 @@
 """Backup and restore: stream validation, snapshot tags, planning, and the restic adapter."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import random
@@ -11,7 +9,7 @@ import sys
 import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
 
@@ -51,7 +49,7 @@ from swarmbook.ssh.framing import Frame, FrameFilter
 from swarmbook.testing.errors import raises
 from tests.skips import require_programs
 
-NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
+NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)
 UUID = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
 FILE = "galera.mbstream"
 

@@ -2,7 +2,7 @@
 
 import time
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
@@ -15,7 +15,7 @@ from swarmbook.model.snapshots import Snapshot, possibly_later_backup, select_sn
 from swarmbook.phases.backup import step
 from tests.unit.doubles import Fleet, Host
 
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 OWNER = "lab/galera"
 
 

@@ -1,7 +1,5 @@
 """Reporting the remaining validity of certificates."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The commands of phase 90 remove exactly the items of each change."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from dataclasses import replace

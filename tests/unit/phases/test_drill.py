@@ -1,7 +1,5 @@
 """The measurements that drills derive from member samples, and the generated documentation page."""
 
-from __future__ import annotations
-
 import json
 import random
 from dataclasses import asdict, replace

@@ -1,7 +1,5 @@
 """The endpoint: HAProxy's configuration, its services, invalid parameters and switching the writer."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The generated firewall rules, and the check for ports that are open from outside."""
 
-from __future__ import annotations
-
 import re
 import socket
 from typing import Any

@@ -1,7 +1,5 @@
 """Every changed option file is tried on a temporary server before a member gets it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import nullcontext
 from types import SimpleNamespace

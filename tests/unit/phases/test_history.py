@@ -1,8 +1,6 @@
 """The timeline of a run in progress, or of an interactive notebook."""
 
-from __future__ import annotations
-
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -31,7 +29,7 @@ def run(home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     folder = home / "run"
     folder.mkdir()
     monkeypatch.setenv("SWARMBOOK_RUN_DIR", str(folder))
-    moments = iter(datetime(2026, 11, 25, 2, 0, second, tzinfo=timezone.utc) for second in (0, 3, 4, 9))
+    moments = iter(datetime(2026, 11, 25, 2, 0, second, tzinfo=UTC) for second in (0, 3, 4, 9))
     monkeypatch.setattr(ledgers, "datetime", SimpleNamespace(now=lambda zone: next(moments)))
     ledger = Ledger(folder)
     ledger.append("run", format=1)

@@ -1,7 +1,5 @@
 """The cell of notebook 09 that kills the writer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Phase 24: alert rules, Prometheus's configuration, the stack, API responses and exported metrics."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Planning applies nothing, leaves the cluster's folder unchanged, and works before any machine exists."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 In a file, ``wanted`` stands for the desired value. ``{but: ...}`` stands for that value with the listed differences.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Mapping

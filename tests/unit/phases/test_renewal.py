@@ -1,11 +1,9 @@
 """Expired certificates are renewed in place, and a node receives only its own."""
 
-from __future__ import annotations
-
 import base64
 import subprocess
 from collections.abc import Callable
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -19,7 +17,7 @@ from swarmbook.state.pki import KeyUsage, Purpose, expiry_of
 
 VOLUME = "/var/lib/docker/volumes/galera-data/_data"
 AGENT, MEMBER = CertificateHolder(renewal.AGENT), CertificateHolder(VOLUME, "galera")
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 
 
 @pytest.fixture
@@ -76,7 +74,7 @@ def test_the_expiry_probe_prefers_a_renewed_certificate_in_the_data_folder(book:
     leaf = book.authority(Purpose.REPLICATION).sign("x", ["x"], KeyUsage.PEER, timedelta(days=9))
     assert probe.answer(_answer(), "sw1") == {}
     found = probe.answer(_answer(leaf.certificate, f"{VOLUME} 1700000000 "), "sw1")
-    assert found == {AGENT: expiry_of(leaf.certificate), MEMBER: datetime.fromtimestamp(1700000000, timezone.utc)}
+    assert found == {AGENT: expiry_of(leaf.certificate), MEMBER: datetime.fromtimestamp(1700000000, UTC)}
     renewed = base64.b64encode(leaf.certificate).decode()
     assert probe.answer(_answer(members=f"{VOLUME} 1700000000 {renewed}"), "sw1") == {
         MEMBER: expiry_of(leaf.certificate)
@@ -100,7 +98,7 @@ def test_the_expiry_probe_ignores_unrelated_files_in_the_data_path(tmp_path: Pat
     probe = renewal._expiry_probe(str(tmp_path))
     output = subprocess.run(["sh", "-c", probe.command], capture_output=True, text=True, check=True).stdout
     assert probe.answer(output, "sw1") == {
-        CertificateHolder(f"{tmp_path}/galera", "galera"): datetime.fromtimestamp(1700000000, timezone.utc)
+        CertificateHolder(f"{tmp_path}/galera", "galera"): datetime.fromtimestamp(1700000000, UTC)
     }
 
 

@@ -1,7 +1,5 @@
 """Replacing a node, and books that cover a subset of the nodes without treating the others as removed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Waiting for a node's reboot tolerates errors while the machine shuts down."""
 
-from __future__ import annotations
-
 from itertools import chain, repeat
 from types import SimpleNamespace
 from typing import Any

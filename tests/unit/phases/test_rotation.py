@@ -1,7 +1,5 @@
 """Which credentials a rotation replaces, skips, or keeps during an overlap. No node is contacted."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A standby: its start position, the sources that it refuses, and takeovers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

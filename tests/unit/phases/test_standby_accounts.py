@@ -1,7 +1,5 @@
 """Which account statements in a new standby's binary log count as changes. MariaDB logs them as they were sent."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """The parameter form: validation, and saving the file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

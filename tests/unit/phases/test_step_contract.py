@@ -1,7 +1,5 @@
 """Only ``apply`` can make changes: the other methods get no book, or only read-only hosts."""
 
-from __future__ import annotations
-
 import inspect
 from typing import Any
 

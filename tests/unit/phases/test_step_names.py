@@ -1,7 +1,5 @@
 """A step is defined under the name that notebooks call, and its released name still works."""
 
-from __future__ import annotations
-
 import ast
 import pkgutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Phase 09 and `swarmbook use`: when the workload runs, what it reports, and where it keeps its journals."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

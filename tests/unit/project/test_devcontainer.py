@@ -1,7 +1,5 @@
 """The dev container definition is consistent with the project. Nothing here builds the container."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Docstring examples pass."""
 
-from __future__ import annotations
-
 import doctest
 import importlib
 import pkgutil

@@ -1,15 +1,11 @@
 """The import contracts in pyproject.toml hold, and they cover every folder of the package."""
 
-from __future__ import annotations
-
 import pkgutil
 import re
-import sys
+import tomllib
 from pathlib import Path
 
 from importlinter import cli as importlinter
-
-import tomllib
 
 #: The only modules at the top level of the package. All others belong to a layer.
 PUBLIC = {

@@ -1,7 +1,5 @@
 """The manual matches the product's parameters, decision numbers and released links, and its index is complete."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

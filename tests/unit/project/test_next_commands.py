@@ -1,7 +1,5 @@
 """Every command and option that an error or the error catalogue suggests must exist."""
 
-from __future__ import annotations
-
 import ast
 import itertools
 import re

@@ -1,7 +1,5 @@
 """The package and its lock files are consistent, and setup reports missing programs."""
 
-from __future__ import annotations
-
 import importlib
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Every command in the error catalogue, the help, the manual and the notebooks parses as printed."""
 
-from __future__ import annotations
-
 import ast
 import os
 import re

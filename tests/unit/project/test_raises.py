@@ -1,7 +1,5 @@
 """`raises` checks the error code and the names in the message."""
 
-from __future__ import annotations
-
 import pytest
 
 from swarmbook.base.codes import Code

@@ -1,7 +1,5 @@
 """Printed commands work in folders with special characters in their names, and after a folder is moved."""
 
-from __future__ import annotations
-
 import ast
 import shlex
 import subprocess

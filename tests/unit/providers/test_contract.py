@@ -1,7 +1,5 @@
 """The provider contract for SoftLayer (simulator) and EC2 (moto). The lab provider is covered in tests/live."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path

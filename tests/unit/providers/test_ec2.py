@@ -1,7 +1,5 @@
 """The EC2 provider with the real client and moto: ordering, host keys, disks and faults."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import socket

@@ -1,7 +1,5 @@
 """The audit detects and names every change to a run folder."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -1,7 +1,5 @@
 """The RO-Crate of a run, and the commands in docs/records.md."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

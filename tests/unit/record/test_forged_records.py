@@ -4,8 +4,6 @@ The attacker can write to ``runs/`` and to plan files, but not to ``clusters/``,
 signers.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import shutil

@@ -1,13 +1,11 @@
 """The manifest and its signature: contents, key selection and unsigned runs."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess
 import sys
 from collections.abc import Callable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -257,7 +255,7 @@ def test_a_key_is_trusted_only_within_its_validity_period(cluster: Cluster, home
     (home / "s").write_bytes(SigningKey(cluster).sign(b"m"))
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-before="20200101",namespaces='))
-    assert verify(b"m", home / "s", [allowed], datetime(2019, 6, 1, tzinfo=timezone.utc)).principal == "swarmbook@lab"
+    assert verify(b"m", home / "s", [allowed], datetime(2019, 6, 1, tzinfo=UTC)).principal == "swarmbook@lab"
     assert verify(b"m", home / "s", [allowed]).principal == ""
 
 

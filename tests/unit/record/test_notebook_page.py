@@ -1,7 +1,5 @@
 """Executed notebooks rendered as HTML, for readers without JupyterLab."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Building a record from ledger events, and assigning the events to steps."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import asdict

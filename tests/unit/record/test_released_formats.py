@@ -1,7 +1,5 @@
 """This version reads saved runs and plans of earlier versions, or refuses them with a clear error."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Resuming a run: what is read from its ledger, and when the ledger is refused."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import asdict

@@ -1,13 +1,11 @@
 """Signature namespaces, signers and validity periods, and the allowed signers files."""
 
-from __future__ import annotations
-
 import base64
 import random
 import subprocess
 import time
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -187,5 +185,5 @@ def test_verification_fails_without_ssh_keygen(
 def test_a_keys_validity_period_is_checked_with_timezone_aware_times(cluster: Cluster, signature: Path) -> None:
     allowed = cluster.folder / "allowed_signers"
     allowed.write_text(allowed.read_text().replace("namespaces=", 'valid-after="20200601",namespaces='))
-    assert verify(b"m", signature, [allowed], datetime(2020, 6, 3, tzinfo=timezone.utc)).principal
-    assert not verify(b"m", signature, [allowed], datetime(2020, 5, 30, tzinfo=timezone.utc)).principal
+    assert verify(b"m", signature, [allowed], datetime(2020, 6, 3, tzinfo=UTC)).principal
+    assert not verify(b"m", signature, [allowed], datetime(2020, 5, 30, tzinfo=UTC)).principal

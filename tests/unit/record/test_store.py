@@ -1,7 +1,5 @@
 """Copying runs to a folder or to S3. Existing runs are never overwritten."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Text has a contrast ratio of at least 4.5:1 (WCAG 2, AA) in each theme and in print."""
 
-from __future__ import annotations
-
 import re
 from importlib.resources import files
 

@@ -1,7 +1,5 @@
 """Pictures are well-formed and deterministic, and have a text summary."""
 
-from __future__ import annotations
-
 import base64
 import re
 import xml.etree.ElementTree as ET

@@ -1,7 +1,5 @@
 """The progress line of a wait or a running step."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The confirmation prompt approves exactly the listed changes, once, and appears only in interactive notebooks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -4,8 +4,6 @@ The file name keeps these tests out of `make test`. They need the validator's ow
 that CRATE_CONTEXTS names.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -3,8 +3,6 @@
 Any other address is refused, so the result does not depend on the network.
 """
 
-from __future__ import annotations
-
 import os
 from io import BytesIO
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which hooks are called, what they receive, and that they cannot change a run's result."""
 
-from __future__ import annotations
-
 import contextlib
 import http.server
 import json

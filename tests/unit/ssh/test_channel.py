@@ -1,7 +1,5 @@
 """When reading a command's output fails, the first error is kept."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Every value that is inserted into a command stays one shell word."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

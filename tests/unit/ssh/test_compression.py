@@ -1,7 +1,5 @@
 """Data that is compressed for SSH arrives unchanged, and corrupt input is reported."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Real-world SSH configurations are read as ssh reads them, and unsupported lines are refused with their location."""
 
-from __future__ import annotations
-
 import getpass
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A script can exit even if it leaves a forwarded port open."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """SSH against a real sshd on the loopback: strict host keys, timeouts and error reporting."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import dataclasses

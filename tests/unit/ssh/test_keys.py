@@ -1,7 +1,5 @@
 """Importing keys, computing fingerprints, and fetching a host key from a real SSH server."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import threading

@@ -1,7 +1,5 @@
 """A node's lease has one holder at a time, and ends with its session. Tested against a real sshd."""
 
-from __future__ import annotations
-
 import fcntl
 import getpass
 import os

@@ -1,7 +1,5 @@
 """Logins through a real sshd: different shells, login noise, and every kind of refusal."""
 
-from __future__ import annotations
-
 import getpass
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """The probes' wire format, and the refusal of invalid output."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

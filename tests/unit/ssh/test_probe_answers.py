@@ -4,8 +4,6 @@ Each file in ``answers/PHASE/`` is one answer: ``probe`` (dotted path to a :clas
 one from ``arguments``), ``answer`` (the text), and ``gives`` (the expected fields of the result) or ``refused: true``.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import importlib
 from enum import Enum

@@ -1,7 +1,5 @@
 """Routes from an SSH configuration, with key files and an agent, tested against real servers and a real ssh-agent."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import shutil

@@ -3,8 +3,6 @@
 The probes are found by introspection, so new ones are covered automatically.
 """
 
-from __future__ import annotations
-
 import ast
 import base64
 import dataclasses

@@ -1,7 +1,5 @@
 """Uploading several files with one command, run by a real shell."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Interactive notebooks use one parameter file, and changes in their own cell take precedence."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

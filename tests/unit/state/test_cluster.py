@@ -1,7 +1,5 @@
 """The inventory and the lock in a cluster's folder."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

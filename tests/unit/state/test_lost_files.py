@@ -1,7 +1,5 @@
 """A lost key, CA or secret is reported rather than replaced, and `cancel` warns about secrets that others use."""
 
-from __future__ import annotations
-
 import shutil
 from datetime import timedelta
 from pathlib import Path

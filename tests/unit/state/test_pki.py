@@ -1,11 +1,9 @@
 """The cluster's CAs: purposes, names, validity and rotation."""
 
-from __future__ import annotations
-
 import ipaddress
 import ssl
 import threading
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -86,7 +84,7 @@ def test_a_leaf_has_the_requested_names_usage_and_validity(authority: Certificat
     usage = certificate.extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.critical and usage.value.digital_signature and not usage.value.key_cert_sign
     assert not certificate.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    life = certificate.not_valid_after_utc - datetime.now(timezone.utc)
+    life = certificate.not_valid_after_utc - datetime.now(UTC)
     assert timedelta(days=364) < life <= timedelta(days=365)
     assert (authority.folder / "engine-sw1.key").stat().st_mode & 0o777 == 0o600
     assert serialization.load_pem_private_key(leaf.key, None).public_key() == certificate.public_key()
@@ -158,7 +156,7 @@ def test_a_certificate_without_names_needs_renewal(authority: CertificateAuthori
 
 def test_a_forged_issuer_name_is_detected(authority: CertificateAuthority) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     fake = (
         x509.CertificateBuilder().subject_name(x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "a")]))
         .issuer_name(parsed(authority.certificate).subject).public_key(key.public_key()).serial_number(1)
@@ -176,7 +174,7 @@ def test_a_leaf_passes_x509_verification(authority: CertificateAuthority) -> Non
         assert chain == [leaf, parsed(authority.certificate)]
     with pytest.raises(VerificationError):
         verifier(authority, x509.DNSName("sw2")).verify(leaf, [])
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     for when, valid in (
         (now - timedelta(minutes=4), True),
         (now + timedelta(days=364), True),
@@ -192,7 +190,7 @@ def test_a_leaf_passes_x509_verification(authority: CertificateAuthority) -> Non
 
 def test_the_ca_outlives_its_leaves_and_allows_no_intermediate(authority: CertificateAuthority, tmp_path: Path) -> None:
     late = parsed(leaf_of(authority, "late", ["sw1"], days=4 * 365, renew_days=0).certificate)
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     verifier(authority, x509.DNSName("sw1"), now + timedelta(days=4 * 365 - 1)).verify(late, [])
     usage = parsed(authority.certificate).extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.critical and usage.value.key_cert_sign and not usage.value.key_encipherment
@@ -212,14 +210,14 @@ def verifier(
 ) -> ServerVerifier:
     """A verifier that trusts only this CA and expects this name."""
     store = Store([parsed(authority.certificate)])
-    return PolicyBuilder().store(store).time(when or datetime.now(timezone.utc)).build_server_verifier(subject)
+    return PolicyBuilder().store(store).time(when or datetime.now(UTC)).build_server_verifier(subject)
 
 
 def signed(
     authority: CertificateAuthority, name: str, key: ec.EllipticCurvePrivateKey, basic: x509.BasicConstraints
 ) -> x509.Certificate:
     """A certificate with arbitrary constraints, signed with the CA's key."""
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     usage = x509.KeyUsage(
         digital_signature=True, key_cert_sign=True, crl_sign=True, content_commitment=False, key_encipherment=False,
         data_encipherment=False, key_agreement=False, encipher_only=False, decipher_only=False,
@@ -278,7 +276,7 @@ def test_the_operators_certificate_is_short_lived_and_not_stored(authority: Cert
     before = sorted(authority.folder.iterdir())
     ours = parsed(issue_operator_certificate(authority).certificate)
     assert tuple(ours.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value) == KeyUsage.CLIENT.value
-    assert ours.not_valid_after_utc - datetime.now(timezone.utc) <= timedelta(hours=12)
+    assert ours.not_valid_after_utc - datetime.now(UTC) <= timedelta(hours=12)
     assert sorted(authority.folder.iterdir()) == before
 
 

@@ -1,7 +1,5 @@
 """tools/audit.py parses the output of pip-audit, and does not treat missing data as success."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import sys

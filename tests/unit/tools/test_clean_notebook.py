@@ -1,7 +1,5 @@
 """The git filter hides the changes that JupyterLab makes when it runs and saves a notebook."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

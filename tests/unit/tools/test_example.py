@@ -1,7 +1,5 @@
 """Converting a run to the executed example, and the committed example in docs/example/."""
 
-from __future__ import annotations
-
 import base64
 import re
 import shutil

@@ -1,7 +1,5 @@
 """tools/install.sh with the real uv and pip, installing a wheel from a local index."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The notebook linter, tested with a valid notebook and with one mistake at a time."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import sys

@@ -1,7 +1,5 @@
 """The pairwise parameter matrix: every row can be planned from an empty cluster through notebook 08."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The release tool's checks and file edits. tests/live/test_release.py makes a real release."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

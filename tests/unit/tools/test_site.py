@@ -1,7 +1,5 @@
 """Staging the documentation site for Sphinx, and checking the built site."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

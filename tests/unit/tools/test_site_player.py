@@ -1,7 +1,5 @@
 """The site installs the pinned asciinema player through npm. These tests replace npm with a script."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import tarfile

@@ -1,7 +1,5 @@
 """The parts of `make test-upstream` that need no Docker Engine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The workload against an in-memory database with injected faults, and the oracle's ability to detect errors."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from dataclasses import replace

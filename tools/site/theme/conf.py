@@ -1,7 +1,5 @@
 """Sphinx's settings for the site. ``python -m tools.site`` treats every warning as an error."""
 
-from __future__ import annotations
-
 project = "swarmbook"
 html_title = "swarmbook"
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon"]

@@ -1,7 +1,5 @@
 """A simulated account's state, and the file that stores it."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import json

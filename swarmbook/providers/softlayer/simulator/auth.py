@@ -4,8 +4,6 @@ An instance is a privileged container, so other users of this computer must not 
 memory unless another process, such as ``slcli``, needs it. It is then written to a file with mode 0600.
 """
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The simulator's datacenters, systems, sizes and networks. All values and prices are invented."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any

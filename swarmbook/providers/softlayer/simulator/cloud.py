@@ -1,7 +1,5 @@
 """The simulated API methods for keys, instances, orders and tags."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import contextlib
@@ -11,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from swarmbook.providers.softlayer.simulator.account import Account, AccountFile
@@ -214,7 +212,7 @@ class Cloud:
         label = str(template.get("label", ""))
         try:
             body = base64.b64decode(text.split()[1], validate=True)
-        except (IndexError, binascii.Error):
+        except IndexError, binascii.Error:
             raise ServiceError("SoftLayer_Exception_Public", "REHEARSAL: invalid public SSH key.") from None
         digest = hashlib.md5(body, usedforsecurity=False).hexdigest()
         fingerprint = ":".join(digest[index : index + 2] for index in range(0, 32, 2))
@@ -393,7 +391,7 @@ class Cloud:
 
 
 def _now() -> str:
-    return datetime.now(timezone.utc).isoformat(timespec="seconds")
+    return datetime.now(UTC).isoformat(timespec="seconds")
 
 
 def _not_found(kind: str, id: object) -> ServiceError:

@@ -1,7 +1,5 @@
 """Faults that the simulator can inject."""
 
-from __future__ import annotations
-
 import dataclasses
 import threading
 from collections.abc import Iterable

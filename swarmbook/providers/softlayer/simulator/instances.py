@@ -1,7 +1,5 @@
 """Run each simulated instance as a lab machine."""
 
-from __future__ import annotations
-
 import ipaddress
 import random
 import threading

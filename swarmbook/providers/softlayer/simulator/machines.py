@@ -1,7 +1,5 @@
 """The interface of the machines that back simulated instances."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@ A mask selects the properties of an object, and a filter selects objects
 (https://sldn.softlayer.com/article/object-masks/, https://sldn.softlayer.com/article/object-filters/).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias

@@ -1,7 +1,5 @@
 """Serve the simulated API over XML-RPC and REST on the loopback interface."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import contextlib

@@ -5,8 +5,6 @@ Engine. All swarmbook commands therefore see the same account without a backgrou
 account through ``swarmbook rehearse --serve``.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 from collections.abc import Iterable

@@ -1,13 +1,11 @@
 """The binary log archive: stream parsing, segment coverage, restore planning and retention."""
 
-from __future__ import annotations
-
 import io
 import struct
 import tarfile
 import zlib
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -51,7 +49,7 @@ from swarmbook.ssh.channel import Output
 from swarmbook.ssh.probe import Probe
 from swarmbook.testing.errors import raises
 
-NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
+NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)
 UUID, OTHER = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef", "b2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
 FINGERPRINT = "0123456789abcdef"
 
@@ -109,7 +107,7 @@ def test_a_binlog_stream_is_parsed_in_chunks_of_any_size(size: int) -> None:
 
 def test_the_binlog_reader_stops_at_the_target_time_or_sequence_number() -> None:
     def at(second: int, after: int = 0) -> tuple[Any, Any]:
-        contents = parse(STREAM, after=after, before=datetime.fromtimestamp(second, timezone.utc))
+        contents = parse(STREAM, after=after, before=datetime.fromtimestamp(second, UTC))
         return contents.last_selected and contents.last_selected[
             0
         ], contents.first_excluded and contents.first_excluded[0]
@@ -160,7 +158,7 @@ def test_the_events_of_other_domains_are_not_kept(size: int) -> None:
 
 
 def test_no_event_is_kept_after_the_first_transaction_that_started_at_the_target_time() -> None:
-    events = kept_events(100, before=datetime.fromtimestamp(103, timezone.utc))
+    events = kept_events(100, before=datetime.fromtimestamp(103, UTC))
     assert events == FORMAT + transaction(5, 100) + transaction(6, 100) + FORMAT
 
 
@@ -276,7 +274,7 @@ def test_find_statements_lists_each_match_once_with_a_restore_target_just_before
         return [(one.before, one.statement) for one in find_statements(restic, segments, text, most, since)]
 
     assert [before for before, _ in find("drop table orders")] == ["7-7-8@a2b41c1f", "7-7-4@a2b41c1f"]
-    assert find("orders", 1) == find("orders", since=datetime.fromtimestamp(50, timezone.utc)) == find("orders")[:1]
+    assert find("orders", 1) == find("orders", since=datetime.fromtimestamp(50, UTC)) == find("orders")[:1]
     assert find("create user") == [("7-7-5@a2b41c1f", "CREATE USER a IDENTIFIED ...")]
     assert find("truncate") == []
 
@@ -564,7 +562,7 @@ def test_a_restore_never_mixes_two_histories_in_an_archive_from_release_0_1_0() 
     logs = parse(tar_of(binlog_000002=log(transaction(33, 400), transaction(34, 401))), after=33)
     _require_continuity(plan, ReplayRange(real, 33, 54), logs, logs.preceding_start)
     with raises(Code.MOMENT_BEHIND_GAP, "GTID 7-7-33"):
-        _require_continuity(plan, ReplayRange(real, 33, 54), logs, datetime.fromtimestamp(40, timezone.utc))
+        _require_continuity(plan, ReplayRange(real, 33, 54), logs, datetime.fromtimestamp(40, UTC))
 
 
 DAY = 86400

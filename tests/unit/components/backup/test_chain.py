@@ -1,7 +1,7 @@
 """Chains of the archive: rollbacks, wrong dates, and the end of the archive."""
 
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -25,7 +25,7 @@ from swarmbook.model.snapshots import Snapshot, history_id
 from swarmbook.params import Params
 from swarmbook.phases.restore.target import describe_omitted
 
-START = datetime(2020, 1, 1, tzinfo=timezone.utc)
+START = datetime(2020, 1, 1, tzinfo=UTC)
 UUID = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
 OWNER = "lab/galera"
 
@@ -297,7 +297,7 @@ def test_an_unbroken_archive_is_restorable_up_to_its_last_segment():
 
 def test_a_gap_is_current_until_a_backup_ends_it():
     segments = [segment(11, 15, hour=1), segment(18, 20, hour=2)]
-    before = datetime.now(timezone.utc)
+    before = datetime.now(UTC)
     broken = metrics_of([backup(10, hour=0)], segments)
     assert broken[BackupMetric.RESTORABLE] == at(1)
     assert broken[BackupMetric.GAP] >= before

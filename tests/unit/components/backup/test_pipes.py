@@ -1,7 +1,5 @@
 """Streaming through a named pipe, including when the container fails to start."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

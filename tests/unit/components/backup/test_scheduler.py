@@ -1,11 +1,9 @@
 """The schedule of in-cluster backups, and retention by age."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -22,7 +20,7 @@ from swarmbook.params import Params
 from swarmbook.phases.backup.step import RepositoryState, TakeBackup
 from swarmbook.phases.restore.recovery_report import gap_warning
 
-NOW = datetime(2030, 3, 1, tzinfo=timezone.utc)
+NOW = datetime(2030, 3, 1, tzinfo=UTC)
 HISTORY = "5e1d9c0a-0000-4000-8000-000000000001"
 NODES = ["sw3", "sw2", "sw1"]
 

@@ -3,7 +3,7 @@
 import contextlib
 import time
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -23,7 +23,7 @@ POSITION = BinlogPosition(True, UUID, "7-7", 10)
 
 
 def ago(**duration):
-    return datetime.now(timezone.utc).replace(microsecond=0) - timedelta(**duration)
+    return datetime.now(UTC).replace(microsecond=0) - timedelta(**duration)
 
 
 def backup(**fields):

@@ -3,7 +3,7 @@
 import shutil
 import subprocess
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -79,7 +79,7 @@ def test_archiving_continues_while_maintenance_locks_the_main_repository(home, r
 
 def test_old_shards_are_omitted_from_listings_and_can_be_deleted_once_empty(home, repository):
     fill_repository(home / "db", 12, 4, timedelta(hours=12))
-    segments, now = repository.contents().segments, datetime.now(timezone.utc)
+    segments, now = repository.contents().segments, datetime.now(UTC)
     assert repository.contents(now).segments == segments[:4] + segments[8:]
     assert repository.contents(segments[8].time).segments == segments, "its backup is older than the last shard"
     repository.forget([each.id for each in segments[:9]])
@@ -98,7 +98,7 @@ def test_an_old_backup_with_a_later_date_hides_no_shard(home, repository):
     for part in (replace(most_commits, complete=False), most_commits):
         tags = ",".join(tags_of(part))
         repository._call_checked("backup", f"--time={first.time:%F %T}", "--tag", tags, str(home / "data"))
-    listed = repository.contents(datetime.now(timezone.utc))
+    listed = repository.contents(datetime.now(UTC))
     assert select_snapshot(listed.snapshots, "latest", first.owner).token == "most-commits"
     assert listed.segments == contents.segments
 
@@ -116,7 +116,7 @@ def test_a_restore_lists_old_shards_only_if_its_target_needs_them(home, reposito
     fill_repository(home / "db", 12, 4, timedelta(hours=12))
     monkeypatch.setenv("PASSWORD", PASSWORD)
     book = open_book("27", backup_repository="db", backup_password="env:PASSWORD")
-    earlier = f"{datetime.now(timezone.utc) - timedelta(days=3):%F %T}"
+    earlier = f"{datetime.now(UTC) - timedelta(days=3):%F %T}"
     listed = [
         len(contents_to_restore(book, target, "lab/galera").segments) for target in ("", "7-7-1", "7-7-0", earlier)
     ]
@@ -136,7 +136,7 @@ def test_data_that_an_interrupted_removal_left_in_a_shard_is_deleted_later(home,
 def test_maintenance_deletes_only_the_expired_backups_and_segments_of_its_own_cluster(home, repository, monkeypatch):
     monkeypatch.setattr(step, "repository_of", lambda _: repository)
     fill_repository(home / "db", 14, 7, timedelta(hours=12))
-    before, now = repository.contents(), datetime.now(timezone.utc)
+    before, now = repository.contents(), datetime.now(UTC)
     params = Params.model_construct(with_backups=True, backup_days=5, archive_days=2, backup_hours=21)
     seen = step.RepositoryState(
         "db", True, now, before.snapshots, before.segments, owner=before.snapshots[0].owner, takes_backup=False

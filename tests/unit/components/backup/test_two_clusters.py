@@ -1,8 +1,6 @@
 """Which repository a standby or a rebuilt cluster reads and writes, with the real restic program."""
 
-from __future__ import annotations
-
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +22,7 @@ from swarmbook.state.kit import RecoveryKit
 from swarmbook.testing.errors import raises
 from tests.skips import require_programs
 
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 SOURCE_BACKUP = Snapshot("", NOW, "near", "galera")
 SCHEDULED_SEGMENT = Segment("", NOW, "near", "galera", "galera-n1", scheduled=True)
 

@@ -1,7 +1,5 @@
 """Consul API requests: the ACL token, and retries while Consul is busy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, cast

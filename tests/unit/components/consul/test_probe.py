@@ -1,7 +1,5 @@
 """Detection of listeners that conflict with Consul, from real output of ``ss -Hltunp``."""
 
-from __future__ import annotations
-
 import pytest
 
 from swarmbook.components.consul.probe import Listener

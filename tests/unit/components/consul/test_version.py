@@ -1,7 +1,5 @@
 """Consul versions: which allow clients to write to Raft, and which version changes are supported."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

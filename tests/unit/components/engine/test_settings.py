@@ -1,7 +1,5 @@
 """Merging daemon.json keeps the user's keys and is idempotent."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Parsing the engine's ExecStart line and its options, and restoring the original settings."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

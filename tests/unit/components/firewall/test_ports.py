@@ -1,7 +1,5 @@
 """Finding the owner of a port. docker-proxy listens before its container runs, which is not a conflict."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

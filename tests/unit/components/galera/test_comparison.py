@@ -1,7 +1,5 @@
 """Comparing the members: which differences count, and which member is named."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Declared databases, users and grants: parsing, the plan, its SQL, and drift."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Finding why a member does not start, even when later containers only report an unfinished bootstrap."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Option files are read as MariaDB reads them, or refused with the line and the cause."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Run the real probe script in a shell while the member's state changes."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

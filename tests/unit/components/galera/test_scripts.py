@@ -1,7 +1,5 @@
 """Init scripts: every entry is either loaded or refused with a reason, before the bootstrap."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import lzma

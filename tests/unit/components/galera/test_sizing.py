@@ -1,7 +1,5 @@
 """Automatic sizing: the formula, and how its results reach the members."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

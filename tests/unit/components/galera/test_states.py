@@ -1,7 +1,5 @@
 """The timeline of member states, from sampled states and from Galera's log."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The check for unreplicated tables, and their conversion."""
 
-from __future__ import annotations
-
 import pytest
 
 from swarmbook.base.codes import Code

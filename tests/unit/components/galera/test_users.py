@@ -1,7 +1,5 @@
 """Database accounts: the generated SQL, parsing the server's accounts, and never sending passwords."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from datetime import timedelta

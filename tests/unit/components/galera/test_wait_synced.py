@@ -1,7 +1,5 @@
 """Waiting for members to become Synced without slowing their startup."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import SimpleNamespace
 from typing import Any

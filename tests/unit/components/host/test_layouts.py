@@ -1,7 +1,5 @@
 """The disk commands of phase 02 touch only the approved device and layers."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The record of packages that swarmbook installs: it survives kills, and determines what may be removed."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Waiting for cloud-init and package manager locks on a new host, with a timeout that names the cause."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable

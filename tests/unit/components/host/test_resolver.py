@@ -1,7 +1,5 @@
 """resolv.conf is parsed as the resolver parses it, and addresses that containers cannot use are dropped."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

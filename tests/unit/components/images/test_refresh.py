@@ -1,7 +1,5 @@
 """Rebuilding images, and the `swarmbook images` command."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

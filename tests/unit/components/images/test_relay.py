@@ -1,7 +1,5 @@
 """Relaying images between nodes, and reporting the nodes that the relay did not reach."""
 
-from __future__ import annotations
-
 import subprocess
 from types import SimpleNamespace
 from typing import Any

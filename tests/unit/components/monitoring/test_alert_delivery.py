@@ -5,7 +5,7 @@ import json
 import os
 import socket
 import subprocess
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
@@ -91,7 +91,7 @@ def test_a_brief_alert_is_sent_although_its_group_has_just_been_notified(tmp_pat
         with listening([*command, "--cluster.listen-address="], "--web.listen-address", tmp_path) as at:
             fire(at, "TargetDown", "node=sw1")
             assert until(firing) == {"sw1"}
-            fire(at, "TargetDown", "node=sw2", f"--end={datetime.now(timezone.utc) + timedelta(seconds=30):%FT%TZ}")
+            fire(at, "TargetDown", "node=sw2", f"--end={datetime.now(UTC) + timedelta(seconds=30):%FT%TZ}")
             until(lambda: len(hook.received) > 1)
             assert firing() == {"sw1", "sw2"}
 

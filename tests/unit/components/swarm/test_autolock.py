@@ -1,7 +1,5 @@
 """The swarm's unlock key: storage, validation, use and masking."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """An empty result from a leaderless swarm must not be mistaken for absence. The real scripts run in a shell."""
 
-from __future__ import annotations
-
 import subprocess
 from types import SimpleNamespace
 from typing import Any

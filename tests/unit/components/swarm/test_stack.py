@@ -1,7 +1,5 @@
 """Agent configurations for old and new Consul, and stack files. Both must be consistent and free of secrets."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

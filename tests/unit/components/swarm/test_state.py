@@ -1,7 +1,5 @@
 """Reading the swarm's state with stopped engines, elections, and workers that claim to be managers."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, cast
 

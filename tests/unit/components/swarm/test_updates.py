@@ -1,7 +1,5 @@
 """Tracking service updates. An update that has not started yet does not count as complete."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

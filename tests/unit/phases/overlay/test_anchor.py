@@ -1,7 +1,5 @@
 """The anchor container, which keeps a node attached to the overlay network."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Restarting an anchor when other engines have missed its announcement on the overlay."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from types import SimpleNamespace
 from typing import Any

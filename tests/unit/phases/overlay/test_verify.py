@@ -1,7 +1,5 @@
 """Overlay verification: parsing ping results, and deciding when to ping again."""
 
-from __future__ import annotations
-
 import subprocess
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Connection tests between nodes: the real scripts on loopback, and the evaluation of results round by round."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

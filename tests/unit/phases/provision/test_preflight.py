@@ -1,7 +1,5 @@
 """The preflight checks, computed from the facts that nodes report."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which members `swarmbook recover` waits for before it decides."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock

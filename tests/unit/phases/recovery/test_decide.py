@@ -1,7 +1,5 @@
 """Which member `swarmbook recover` chooses in each combination of states. test_simulator.py covers whole histories."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

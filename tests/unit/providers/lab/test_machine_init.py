@@ -1,7 +1,5 @@
 """The lab-machine script, which acts as a lab machine's firmware."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

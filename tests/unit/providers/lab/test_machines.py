@@ -1,7 +1,5 @@
 """The lab's machines, tested against a fake Docker Engine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Which images a lab preloads. The live test of `make run` checks the preloading itself."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace

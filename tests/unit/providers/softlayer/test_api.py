@@ -1,7 +1,5 @@
 """Classification of SoftLayer client errors as refused, transient, or of unknown outcome."""
 
-from __future__ import annotations
-
 import xml.parsers.expat
 import xmlrpc.client
 from collections.abc import Iterator

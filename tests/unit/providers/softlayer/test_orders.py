@@ -1,7 +1,5 @@
 """Placing and cancelling orders. If an order's response is lost, the new instance is found by its name."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from types import SimpleNamespace

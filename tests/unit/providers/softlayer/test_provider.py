@@ -1,7 +1,5 @@
 """The SoftLayer provider with the real client and the simulator: ordering, waiting, cancelling and faults."""
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import gc

@@ -1,7 +1,5 @@
 """The SoftLayer simulator, called by the real client over XML-RPC and REST."""
 
-from __future__ import annotations
-
 import ast
 import socket
 import time

@@ -1,7 +1,5 @@
 """The simulator's account, which processes share through a file."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The simulator admits only callers with its key, because its instances are privileged containers."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import xmlrpc.client

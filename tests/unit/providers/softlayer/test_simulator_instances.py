@@ -1,7 +1,5 @@
 """Lab machines as simulated instances, on a fake engine. Background errors are reported, and retried if possible."""
 
-from __future__ import annotations
-
 import time
 from ipaddress import IPv4Network
 from pathlib import Path

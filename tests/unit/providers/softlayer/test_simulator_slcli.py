@@ -1,7 +1,5 @@
 """The SoftLayer simulator, called by the real slcli in subprocesses."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
