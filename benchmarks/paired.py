@@ -9,9 +9,6 @@ import math
 import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
-
-Configuration = TypeVar("Configuration")
 
 
 @dataclass(frozen=True)
@@ -26,12 +23,12 @@ class Ratio:
         return f"{self.mean:.2f} ({self.low:.2f} to {self.high:.2f})"
 
 
-def in_order(configurations: Sequence[Configuration], round_number: int) -> Sequence[Configuration]:
+def in_order[Configuration](configurations: Sequence[Configuration], round_number: int) -> Sequence[Configuration]:
     """Return the configurations in the order of a round."""
     return configurations[::-1] if round_number % 2 else configurations
 
 
-def alternate(
+def alternate[Configuration](
     configurations: Sequence[Configuration], rounds: int, measure: Callable[[Configuration], float]
 ) -> list[list[float]]:
     """Return each configuration's measurements."""

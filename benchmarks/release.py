@@ -14,7 +14,6 @@ import signal
 import statistics
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from benchmarks.backup import insert_rows
 from benchmarks.operate import parse_transaction_rate
@@ -23,7 +22,6 @@ from benchmarks.paired import alternate, ratio_of
 from benchmarks.sizing import sysbench, write_client_files
 from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
 
-Side = TypeVar("Side")
 _ROWS = 10_000
 _BACKUP_GB = 0.3
 _PARAMS = {
@@ -86,7 +84,7 @@ def _measure_replay(lab: Lab, gtid: str) -> float:
     return restore("--to", gtid) - restore()
 
 
-def _compare(title: str, sides: Sequence[Side], repeat: int, measure: Callable[[Side], float]) -> list[str]:
+def _compare[Side](title: str, sides: Sequence[Side], repeat: int, measure: Callable[[Side], float]) -> list[str]:
     """Measure both sides in alternating order, and return a row with their medians, ranges and ratio."""
     values = alternate(sides, repeat, measure)
     cells = [f"{statistics.median(series):.2f} ({min(series):.2f} to {max(series):.2f})" for series in values]

@@ -14,7 +14,7 @@ another member claims the role, and certification lets only one of the two updat
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from enum import Enum
+from enum import StrEnum
 
 from swarmbook.agent.replica import ReplicationSource
 
@@ -118,7 +118,7 @@ class ElectionState:
     backup_holds_lock: bool = False
 
 
-class Action(str, Enum):
+class Action(StrEnum):
     """The actions that an agent can take."""
 
     NOTHING = "nothing"

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from enum import Enum
+from enum import StrEnum
 from itertools import combinations
 
 UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
@@ -40,7 +40,7 @@ NO_POSITION = Position("00000000-0000-0000-0000-000000000000", -1)
 Fork = tuple[Position, str]
 
 
-class DatadirCondition(str, Enum):
+class DatadirCondition(StrEnum):
     """The condition of a member's datadir, which determines whether the cluster can continue from it."""
 
     SOUND = "sound"
@@ -51,7 +51,7 @@ class DatadirCondition(str, Enum):
     NONE = "none"
 
 
-class SetAsideCause(str, Enum):
+class SetAsideCause(StrEnum):
     """The reason why a datadir was set aside. The values are stored on the nodes."""
 
     EVICTION = "eviction"

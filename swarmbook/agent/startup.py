@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from enum import Enum
+from enum import StrEnum
 from itertools import takewhile
 
 from swarmbook.agent.positions import (
@@ -39,7 +39,7 @@ _STUCK_AFTER_S = 10.0
 View = tuple[tuple[str, str], ...]
 
 
-class State(str, Enum):
+class State(StrEnum):
     """A member's startup state."""
 
     #: The member's supervisor is still reading the data, or its server does not answer.
@@ -104,7 +104,7 @@ class StartupOrders:
     created_database: bool = False
 
 
-class Action(str, Enum):
+class Action(StrEnum):
     """The actions that a supervisor can take."""
 
     WAIT = "wait"

@@ -11,7 +11,7 @@ import os
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
-from enum import Enum
+from enum import StrEnum
 from pathlib import Path
 
 #: The environment variable that names the call log. All processes of a run append to that file. If the variable is
@@ -19,7 +19,7 @@ from pathlib import Path
 CALL_LOG_VARIABLE = "SWARMBOOK_CALLS"
 
 
-class CallKind(str, Enum):
+class CallKind(StrEnum):
     """The kind of a call."""
 
     LOGIN = "login"

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from enum import Enum
+from enum import StrEnum
 
 __all__ = ["Code"]
 
 
-class Code(str, Enum):
+class Code(StrEnum):
     """Stable error codes.
 
     The first group holds the default code of each class in :mod:`swarmbook.base.errors`. The others are passed where an
@@ -206,6 +206,3 @@ class Code(str, Enum):
     SUBNET_TAKEN = "subnet-taken"
     SWITCHOVER_BLOCKED = "switchover-blocked"
     WRITER_NOT_SYNCED = "writer-not-synced"
-
-    def __str__(self) -> str:
-        return self.value

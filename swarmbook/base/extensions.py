@@ -1,12 +1,9 @@
 """Extension points through which the runbook core calls cluster-specific code, which the core must not import."""
 
 import pkgutil
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class Extension(Generic[T]):
+class Extension[T]:
     """A value of type ``T`` that a core module declares, and that the cluster's code defines.
 
     Args:

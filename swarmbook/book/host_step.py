@@ -3,7 +3,6 @@
 import contextlib
 import re
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, UsageError
@@ -13,12 +12,11 @@ from swarmbook.book.step import Step
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe
 
-State = TypeVar("State")
 #: A line of the usage text or the advice that many programs print after an error.
 _ADVICE = re.compile(r"\s|usage:|hint:|(\S+: )?(try|see|run|use|type) .*(--help|-h|\bhelp)\b", re.I)
 
 
-class HostStep(Step[dict[str, State], object]):
+class HostStep[State](Step[dict[str, State], object]):
     """A step that observes each host with one probe. ``hosts`` and ``root`` are as in :meth:`Book.run`."""
 
     def __init__(

@@ -5,7 +5,7 @@ import functools
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from swarmbook.base.errors import CommandFailed, HostUnreachable, LoginRefused
 from swarmbook.base.wait import scaled
@@ -19,7 +19,6 @@ from swarmbook.ssh.probe import Probe
 if TYPE_CHECKING:
     import pandas
 
-T = TypeVar("T")
 _TIMEOUT_S = 15
 
 
@@ -75,7 +74,7 @@ def all_parameters(book: Book) -> Iterator[None]:
         book.params = declared
 
 
-def ask_nodes(book: Book, probe_for: Callable[[str], Probe[T]], names: Iterable[str]) -> dict[str, T | str]:
+def ask_nodes[T](book: Book, probe_for: Callable[[str], Probe[T]], names: Iterable[str]) -> dict[str, T | str]:
     """Probe nodes in parallel. The result of a node that is down is ``unreachable`` or ``unresponsive``."""
 
     def ask(host: Host) -> T | str:

@@ -1,7 +1,6 @@
 """Probes that several notebooks of a run share."""
 
 import time
-from typing import TypeVar
 
 from swarmbook.base import probe_cache
 from swarmbook.book.book import Book
@@ -11,10 +10,8 @@ from swarmbook.ssh.excerpts import probe_excerpts
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, understood
 
-T = TypeVar("T")
 
-
-def ask_cached(
+def ask_cached[T](
     book: Book, host: Host, probe: Probe[T], *, quiet: bool = False, fresh: bool = False, timeout_s: float | None = None
 ) -> T:
     """Run a probe, or reuse its recent result if no step has changed anything since.
@@ -41,24 +38,24 @@ def ask_cached(
     return answer
 
 
-def record_reuse(book: Book, node: str, probe: Probe[T], facts: Facts) -> None:
+def record_reuse[T](book: Book, node: str, probe: Probe[T], facts: Facts) -> None:
     """Record that a step relies on a probe's earlier result. The count 0 says that nothing was sent."""
     text = f"{probe.command}\n# Not run again: a recent result was reused."
     excerpts = probe_excerpts(probe.script, probe.shown, facts)
     book.transcript.add(Request(node, text, read_only=True, quiet=True, count=0, excerpts=excerpts), 0.0)
 
 
-def cache_answer(node: str, probe: Probe[T], facts: Facts) -> None:
+def cache_answer[T](node: str, probe: Probe[T], facts: Facts) -> None:
     """Store a probe's facts that a step has just read in another way."""
     if probe_cache.enabled():
         probe_cache.put(_cache_key(node, probe), time.monotonic(), facts)
 
 
-def _cache_key(node: str, probe: Probe[T]) -> str:
+def _cache_key[T](node: str, probe: Probe[T]) -> str:
     return f"{node}\0{probe.command}"
 
 
-def _with_captured_output(probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
+def _with_captured_output[T](probe: Probe[T], outputs: list[Facts]) -> Probe[T]:
     """Return the same probe, modified to append its raw output to ``outputs``."""
 
     def read(facts: Facts) -> T:

@@ -11,7 +11,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, Protocol, TypeVar, cast
+from typing import Any, ClassVar, Protocol, cast
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, SwarmbookError, UsageError
@@ -41,10 +41,6 @@ from swarmbook.render.progress import ActivityLine
 
 __all__ = ["Look", "Step", "changes_of", "look"]
 
-T = TypeVar("T")
-Seen = TypeVar("Seen")
-Wanted = TypeVar("Wanted")
-
 
 class StepListener(Protocol):
     """Receives the outcome of a step."""
@@ -67,7 +63,7 @@ class SecretsGuard(Protocol):
 GUARD_SECRETS: Extension[SecretsGuard] = Extension("swarmbook.components.current_secrets:guard_secrets")
 
 
-class Step(ABC, Generic[Seen, Wanted]):
+class Step[Seen, Wanted](ABC):
     """Base class for an idempotent step. A notebook cell calls an instance of a subclass.
 
     ::
@@ -131,7 +127,7 @@ class Step(ABC, Generic[Seen, Wanted]):
         """
         return cast("Seen", seen)
 
-    def forecast(self, ahead: Forecast, seen: Seen, changes: list[Change]) -> None:
+    def forecast(self, ahead: Forecast, seen: Seen, changes: list[Change]) -> None:  # noqa: B027
         """Record in ``ahead`` how these changes affect later steps. Used only for planning."""
 
     def advance(self, book: Book) -> bool:
@@ -196,7 +192,7 @@ class Step(ABC, Generic[Seen, Wanted]):
                     book.transcript.record_materials(self.materials(book, wanted, seen))
         return execution.result(done, CheckTable(checks), self.hosts(book))
 
-    def _conclude(self, book: Book) -> None:
+    def _conclude(self, book: Book) -> None:  # noqa: B027
         """Act after all checks have passed, even if nothing changed."""
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
@@ -327,16 +323,16 @@ def look(
     return decorate
 
 
-def changes_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Change]:
+def changes_of[Seen, Wanted](step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Change]:
     """Call a step's ``plan`` method, and check that it returns a list of changes."""
     return _require_list_of(Change, step.plan(wanted, seen), f"plan of the step {step.name}")
 
 
-def _checks_of(step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Check]:
+def _checks_of[Seen, Wanted](step: Step[Seen, Wanted], wanted: Wanted, seen: Seen) -> list[Check]:
     return _require_list_of(Check, step.verify(wanted, seen), f"verify of the step {step.name}")
 
 
-def _require_list_of(kind: type[T], found: object, source: str) -> list[T]:
+def _require_list_of[T](kind: type[T], found: object, source: str) -> list[T]:
     items: list[Any] = list(found) if isinstance(found, Iterable) else [found]
     if not all(isinstance(item, kind) for item in items):
         raise UsageError(

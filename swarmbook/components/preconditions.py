@@ -1,7 +1,6 @@
 """Check that earlier phases have run, and name the missing notebook."""
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, UsageError, WorldError
@@ -12,8 +11,6 @@ from swarmbook.model.health import SwarmState
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line
-
-T = TypeVar("T")
 
 
 def _read_membership(facts: Facts) -> tuple[SwarmState, bool]:
@@ -130,7 +127,7 @@ def require_swarm(book: Book) -> str:
     return manager
 
 
-def ask_with_leader(book: Book, manager: str, probe: Probe[T]) -> T:
+def ask_with_leader[T](book: Book, manager: str, probe: Probe[T]) -> T:
     """Check that the swarm has a leader, then run a probe on a manager.
 
     Without a leader, a manager finds no networks or services. The probe is run afresh, because a cached answer may

@@ -3,7 +3,7 @@
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
@@ -58,11 +58,7 @@ class DesiredStack:
         return {name: service["deploy"]["labels"][stack.SPEC_LABEL] for name, service in services.items()}
 
 
-State = TypeVar("State", bound=StackState)
-Desired = TypeVar("Desired", bound=DesiredStack)
-
-
-class StackStep(Step[State, Desired]):
+class StackStep[State: StackState, Desired: DesiredStack](Step[State, Desired]):
     """Send a stack's images, create its secrets and configs, deploy it, and wait for its services."""
 
     #: The state that a plan assumes before any node exists.

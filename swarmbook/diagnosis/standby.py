@@ -2,7 +2,7 @@
 
 import contextlib
 from dataclasses import dataclass, replace
-from enum import Enum
+from enum import StrEnum
 
 from swarmbook.agent.external_source import PREFIX
 from swarmbook.base.codes import Code
@@ -21,7 +21,7 @@ from swarmbook.ssh.hosts import Host
 _STANDBY_ROLES = ("replica", "standby")
 
 
-class FenceKind(str, Enum):
+class FenceKind(StrEnum):
     """Why a cluster is read-only. The values are shown in the status table."""
 
     SETUP = "standby setup is unfinished"

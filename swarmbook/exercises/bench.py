@@ -2,7 +2,7 @@
 
 import contextlib
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import pymysql
 
@@ -21,7 +21,6 @@ from swarmbook.components.galera.root_session import root_cursor
 from swarmbook.net.sql import Connection
 from swarmbook.ssh.commands import Script
 
-T = TypeVar("T")
 DATABASE = "swarmbook_experiment"
 _REPAIR_COMMAND = "swarmbook run PARAMS"
 #: Error numbers of the client library, such as a lost connection.
@@ -92,7 +91,7 @@ class ExperimentLab:
         self.writer = next(node for node in self.nodes if member_name(book.params, node) == writer)
         self.target = [node for node in self.nodes if node != self.writer][-1]
 
-    def wait(self, what: str, probe: Callable[[], tuple[bool, T]]) -> T:
+    def wait[T](self, what: str, probe: Callable[[], tuple[bool, T]]) -> T:
         """Poll for at most ``wait_timeout``."""
         return wait_for(what, probe, timeout_s=self.book.params.wait_timeout, next=_REPAIR_COMMAND, first_s=0.2)
 

@@ -3,7 +3,7 @@
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import StrEnum
 from typing import Any
 
 from swarmbook.base.secrets import mask
@@ -13,7 +13,7 @@ from swarmbook.model.change_fields import Field, Fields, FieldValue, fits, flatt
 __all__ = ["NEW_NODE", "WAITS", "Action", "Change", "Todo", "Word", "by_host", "refuse_unknown", "typed"]
 
 
-class Word(str, Enum):
+class Word(StrEnum):
     """The word that an operator types to confirm a change that costs money or destroys data."""
 
     ORDER = "ORDER"
@@ -25,7 +25,7 @@ class Word(str, Enum):
     LOSE = "LOSE"  # the operator also types the number of lost transactions; see :func:`typed`
 
 
-class Action(str, Enum):
+class Action(StrEnum):
     """Every kind of change that a step can make.
 
     Each action is defined by its value, followed by the fields of :attr:`Change.things` in order.

@@ -2,14 +2,13 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, overload
 
-T = TypeVar("T")
 FieldValue = str | int | Sequence[str]
 
 
 @dataclass
-class Field(Generic[T]):
+class Field[T]:
     """A descriptor: ``Fields.user`` is the field that an action declares, and ``change.user`` is its value.
 
     Args:

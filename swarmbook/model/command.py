@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import StrEnum
 from typing import Any, NamedTuple
 
 #: The exit code of a request whose outcome is unknown, because the connection was lost or the run was interrupted.
@@ -19,7 +19,7 @@ _DEFAULT_DETAILS = {
 }
 
 
-class Via(str, Enum):
+class Via(StrEnum):
     """The way in which a request was sent. An API request is recorded as the equivalent stock command."""
 
     SHELL = "shell"

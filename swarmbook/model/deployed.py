@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
-from enum import Enum
+from enum import StrEnum
 from typing import Any
 from urllib.parse import quote
 
@@ -16,16 +16,13 @@ _NAME_OR_VERSION = re.compile(r"[0-9A-Za-z][0-9A-Za-z._:+~^/@-]{0,127}")
 _DIGEST = re.compile(r"sha256:([0-9a-f]{64})")
 
 
-class MaterialKind(str, Enum):
+class MaterialKind(StrEnum):
     """The kind of deployed software. Each value is the type that is used in a package URL."""
 
     IMAGE = "docker"
     DEB = "deb"
     RPM = "rpm"
     SERVER = "generic"
-
-    def __str__(self) -> str:
-        return self.value
 
 
 @dataclass(frozen=True)

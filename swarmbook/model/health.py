@@ -1,23 +1,14 @@
 """The states of machines, engines, the swarm, Consul and Galera members."""
 
-from enum import Enum
-from typing import TypeVar
-
-Self = TypeVar("Self", bound="_ReportedState")
+from enum import StrEnum
+from typing import Self
 
 
-class _StrEnum(str, Enum):
-    """A string enum that formats as its value."""
-
-    def __str__(self) -> str:
-        return str(self.value)
-
-
-class _ReportedState(_StrEnum):
+class _ReportedState(StrEnum):
     """A state that a host reports. An unrecognized value becomes ``UNKNOWN``."""
 
     @classmethod
-    def read(cls: type[Self], text: str) -> Self:
+    def read(cls, text: str) -> Self:
         """Parse a state that a host reported.
 
         Example:
@@ -62,7 +53,7 @@ class EngineState(_ReportedState):
     UNKNOWN = "unknown"
 
 
-class OriginalEngineState(_StrEnum):
+class OriginalEngineState(StrEnum):
     """An engine's state before swarmbook configured it. The values are stored in a record on the node."""
 
     ABSENT = "absent"
@@ -88,7 +79,7 @@ class SwarmState(_ReportedState):
     UNKNOWN = "unknown"
 
 
-class Role(_StrEnum):
+class Role(StrEnum):
     """A node's role in its swarm."""
 
     MANAGER = "manager"
@@ -109,7 +100,7 @@ class ContainerState(_ReportedState):
     UNKNOWN = "unknown"
 
 
-class ConsulRole(_StrEnum):
+class ConsulRole(StrEnum):
     """The role of a node's Consul agent."""
 
     SERVER = "server"

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta, timezone
-from enum import Enum
+from enum import StrEnum
 from functools import cached_property
 
 from swarmbook.model.archive import (
@@ -131,7 +131,7 @@ class RestorePlan:
         return sum(part.segment.size for part in self.ranges)
 
 
-class Obstacle(str, Enum):
+class Obstacle(StrEnum):
     """Why a target cannot be restored."""
 
     NO_BACKUP = "it is earlier than every backup"

@@ -9,13 +9,11 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Literal, ParamSpec, TypeVar, cast
+from typing import Any, Literal, cast
 
 from swarmbook.model.checks import Check, CheckTable
 
 Section = Literal["check", "value"]
-P = ParamSpec("P")
-T = TypeVar("T")
 PLACEHOLDER = re.compile(r"\{(\w+)(\.\.\.)?\}")
 _BUILT_IN_PACKAGES = ("swarmbook.phases.", "swarmbook.components.")
 
@@ -69,7 +67,7 @@ def title_of(section: Section, id: str) -> str:
     return _translate(titles()[section], id)
 
 
-def with_released_ids(function: Callable[P, T]) -> Callable[P, T]:
+def with_released_ids[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """Make a function of swarmbook return its checks with their IDs. A user's function is returned unchanged."""
     if not str(getattr(function, "__module__", "")).startswith(_BUILT_IN_PACKAGES):
         return function

@@ -4,7 +4,7 @@ import json
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
-from enum import Enum
+from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +14,7 @@ from swarmbook.model.record import Record
 from swarmbook.record.reader import read_unbroken
 
 
-class ChangeKind(str, Enum):
+class ChangeKind(StrEnum):
     """How a check or a parameter changed between the earlier and the later run."""
 
     SAME = "same"
@@ -23,9 +23,6 @@ class ChangeKind(str, Enum):
     BROKE = "broke"  # a check that passed now fails
     NEW = "new"
     GONE = "gone"
-
-    def __str__(self) -> str:
-        return self.value
 
 
 @dataclass(frozen=True)

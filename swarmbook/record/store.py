@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, wait
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.external_errors import describe_error
@@ -28,8 +28,6 @@ _COMPLETION_MARKER = ledger.FILE
 #: A new run links to at most this many stored runs, and waits at most this long for them.
 _MAX_LINKS = 10
 _LINK_TIMEOUT_S = 15.0
-
-T = TypeVar("T")
 
 
 class StoreUnavailable(Exception):
@@ -95,7 +93,7 @@ def stored_approvals(address: str, cluster: str, limit_s: float) -> list[tuple[s
     return _with_timeout(read_approvals, limit_s)
 
 
-def _with_timeout(work: Callable[[], T], limit_s: float) -> T:
+def _with_timeout[T](work: Callable[[], T], limit_s: float) -> T:
     result: Future[T] = Future()
 
     def call() -> None:

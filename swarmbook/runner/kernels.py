@@ -16,7 +16,7 @@ import time
 from collections.abc import Coroutine, Mapping
 from pathlib import Path
 from queue import Empty
-from typing import Any, TypeVar
+from typing import Any
 
 from jupyter_client.kernelspec import KernelSpec
 from jupyter_client.manager import AsyncKernelManager
@@ -25,8 +25,6 @@ from swarmbook.base import probe_cache
 from swarmbook.base.errors import WorldError
 from swarmbook.runner.fork_provisioner import ForkProvisioner
 from swarmbook.runner.forks import ForkServer, fork_server, has_prestarted_server
-
-T = TypeVar("T")
 
 log = logging.getLogger("swarmbook.runner")
 # Without a handler, Python prints the warnings of nbclient and jupyter_client to the terminal.
@@ -279,7 +277,7 @@ class KernelPool:
         self._next: tuple[str, asyncio.Task[Kernel]] | None = None
         self._alive: set[Kernel] = set()
 
-    def run(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine to completion on the pool's loop."""
         return self._loop.run_until_complete(coroutine)
 

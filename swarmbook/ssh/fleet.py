@@ -2,7 +2,6 @@
 
 import concurrent.futures
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TypeVar
 
 from swarmbook.base.errors import HostUnreachable, SwarmbookError
 from swarmbook.base.external_errors import translate_errors
@@ -11,7 +10,6 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, Host
 from swarmbook.state.cluster import Cluster
 
-T = TypeVar("T")
 #: The default limit on concurrent requests to one service, such as an engine's or a provider's API.
 _DEFAULT_CONCURRENCY = 16
 #: The maximum number of hosts that are worked on concurrently. It is high because each host is a separate server and
@@ -51,7 +49,7 @@ class Fleet:
     def __len__(self) -> int:
         return len(self.hosts)
 
-    def each(self, work: Callable[[Host], T], names: Iterable[str] | None = None) -> dict[str, T]:
+    def each[T](self, work: Callable[[Host], T], names: Iterable[str] | None = None) -> dict[str, T]:
         """Call a function for several hosts concurrently.
 
         Example:
@@ -84,15 +82,12 @@ class Fleet:
             host.close()
 
 
-K = TypeVar("K")
-
-
-def _call_translating_errors(work: Callable[[K], T], name: str, item: K) -> T:
+def _call_translating_errors[K, T](work: Callable[[K], T], name: str, item: K) -> T:
     with translate_errors(where=name):
         return work(item)
 
 
-def fan_out(work: Callable[[K], T], items: Mapping[str, K], at_once: int = _DEFAULT_CONCURRENCY) -> dict[str, T]:
+def fan_out[K, T](work: Callable[[K], T], items: Mapping[str, K], at_once: int = _DEFAULT_CONCURRENCY) -> dict[str, T]:
     """Call ``work`` for each named item, up to ``at_once`` at a time. All calls finish before an error is raised.
 
     Example:

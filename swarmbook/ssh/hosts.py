@@ -12,7 +12,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from swarmbook.base.activity import doing
 from swarmbook.base.calls import CallKind, timed_call
@@ -66,7 +66,6 @@ _server_limits_lock = threading.Lock()
 #: without a limit, logins could time out while they wait for the CPU.
 login_limit = threading.BoundedSemaphore(32)
 
-T = TypeVar("T")
 _CONNECT_TIMEOUT_S = 10
 #: Extra seconds to wait after a command's timeout, so that timeout(1) on the node can end the command before the
 #: channel is closed.
@@ -427,7 +426,7 @@ class Host:
             )
         return output
 
-    def ask(
+    def ask[T](
         self, probe: Probe[T], *, timeout_s: float | None = None, quiet: bool = False, root: bool | None = None
     ) -> T:
         """Run a probe on the node, and return its parsed result.

@@ -16,7 +16,7 @@ import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from enum import Enum
+from enum import Enum, StrEnum
 from pathlib import Path
 from typing import Any
 
@@ -38,7 +38,7 @@ _OPERATOR_VALIDITY = timedelta(hours=12)  # long enough for any run, or for a wo
 _BACKDATE = timedelta(minutes=5)  # validity starts this long before issue, to allow for clock skew
 
 
-class Purpose(str, Enum):
+class Purpose(StrEnum):
     """The purpose of a CA's certificates, which is also the name of its folder."""
 
     #: The Docker API: a server certificate for each engine, and a client certificate for the operator.
@@ -60,7 +60,7 @@ class KeyUsage(Enum):
     PEER = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
 
 
-class RotationStage(str, Enum):
+class RotationStage(StrEnum):
     """The stage of a CA rotation."""
 
     #: No rotation is in progress. A single CA generation signs certificates and is trusted.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from enum import Enum
+from enum import StrEnum
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 CONTROL_HOST_METRICS = "/etc/swarmbook/metrics"
 
 
-class BackupMetric(str, Enum):
+class BackupMetric(StrEnum):
     """The names of the backup metrics."""
 
     TAKEN = "swarmbook_backup_last_taken_seconds"

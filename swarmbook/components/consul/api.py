@@ -4,7 +4,7 @@ import contextlib
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import requests
 from requests.adapters import BaseAdapter
@@ -24,8 +24,6 @@ from swarmbook.net.http import limit_responses
 from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.ssh.probe import understood
 from swarmbook.state.pki import Purpose
-
-T = TypeVar("T")
 
 _AUTH_HEADER = "X-Consul-Token"
 
@@ -199,7 +197,7 @@ class ConsulApi:
             time.sleep(0.05)
 
 
-def retry_while_busy(book: Book, what: str, operation: Callable[[], T]) -> T:
+def retry_while_busy[T](book: Book, what: str, operation: Callable[[], T]) -> T:
     """Run an idempotent operation, and retry it for up to ``wait_timeout`` while Consul is busy.
 
     The whole operation is repeated, because a request that returned an error may still have taken effect. ``what``
@@ -218,7 +216,7 @@ def retry_while_busy(book: Book, what: str, operation: Callable[[], T]) -> T:
     return results[0]
 
 
-def retry_if_leader_exists(book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
+def retry_if_leader_exists[T](book: Book, consul: ConsulApi, what: str, query_consul: Callable[[], T]) -> T:
     """Run a query, with retries only if Consul has a leader. Without a leader, the first failure is raised at once."""
     return retry_while_busy(book, what, query_consul) if consul.leader() else query_consul()
 

@@ -1,7 +1,6 @@
 """Read Consul's members and catalog through any server that responds."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from swarmbook.base.errors import HostUnreachable, OutOfOrder
 from swarmbook.book.book import Book
@@ -10,10 +9,8 @@ from swarmbook.components.consul.cli import MEMBER_STATES
 from swarmbook.ssh.probe import line, number, understood
 from swarmbook.state.pki import CertificateAuthority, Purpose
 
-T = TypeVar("T")
 
-
-def ask_server(book: Book, read: Callable[[ConsulApi], T]) -> T:
+def ask_server[T](book: Book, read: Callable[[ConsulApi], T]) -> T:
     """Call ``read`` with each server in turn, until one answers."""
     if not CertificateAuthority.exists(book.cluster.pki_folder / Purpose.CONSUL.value):
         raise OutOfOrder("Consul is not deployed; run notebook 04 first", next="swarmbook run PARAMS")

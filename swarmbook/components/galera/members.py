@@ -3,14 +3,11 @@
 import json
 import shlex
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from swarmbook.model.command import Excerpt
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh, shown_as
 from swarmbook.ssh.probe import Facts, Probe, container_id
-
-Row = TypeVar("Row")
 
 #: The endpoint's roles: the one member that accepts writes, or any Synced member.
 ROLES = ("writer", "reader")
@@ -102,7 +99,7 @@ _QUERY_SCRIPT = """@!{container_lookup}
 @!{select} 2>/dev/null | as rows"""
 
 
-def query_probe(service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
+def query_probe[Row](service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
     """Build a probe that runs a query on a member as root.
 
     The probe returns None if the member is down or the query fails.

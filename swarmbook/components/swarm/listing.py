@@ -1,6 +1,6 @@
 """List the swarm's objects through any manager that responds."""
 
-from typing import Any, TypeVar
+from typing import Any
 
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
@@ -8,14 +8,12 @@ from swarmbook.book.query import ask_nodes
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, name, number
 
-T = TypeVar("T")
-
 
 class NoManager(WorldError):
     """No manager can answer, for example because the swarm has no leader."""
 
 
-def ask_manager(book: Book, probe: Probe[T | str]) -> T:
+def ask_manager[T](book: Book, probe: Probe[T | str]) -> T:
     """Return the answer of the first manager that has one. A probe reports a failure by returning its message."""
     failures = []
     for manager in book.ready(book.params.managers()):

@@ -5,7 +5,7 @@ import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import cast
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.text import format_count
@@ -32,7 +32,6 @@ from swarmbook.workload.tally import Counters
 _SUMMARY = "-- the sample application creates its tables, and commits transfers through the endpoint"
 #: Seconds to wait for a member that went down during the run.
 _RETRY_TIMEOUT_S = 90.0
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -44,7 +43,7 @@ class WorkloadResult:
     figures: Figures
 
 
-def with_retries(connector: Connector, ask: Callable[[Session], T]) -> T:
+def with_retries[T](connector: Connector, ask: Callable[[Session], T]) -> T:
     """Run a query through a connector, and retry if the connection is lost or refused.
 
     Raises:

@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import TypeVar
 
 from swarmbook.base.errors import CommandFailed, OutOfOrder
 from swarmbook.book.book import Book
@@ -31,8 +30,6 @@ from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import COMPRESS, decompressing_sink
 from swarmbook.ssh.probe import Probe
-
-T = TypeVar("T")
 
 
 @look(hosts=1, sentence="Archived the binary logs of one member.")
@@ -122,7 +119,7 @@ class SshLogSource:
     book: Book
     members: Mapping[str, Member]
 
-    def ask(self, node: str, probe: Probe[T]) -> T:
+    def ask[T](self, node: str, probe: Probe[T]) -> T:
         return self.book.fleet[node].ask(probe)
 
     def stream_output(self, node: str, script: Script, sink: Callable[[bytes], None]) -> None:

@@ -5,7 +5,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TypeVar
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, CommandFailed, EngineUnavailable, OutOfOrder
@@ -27,8 +26,6 @@ from swarmbook.model.health import MachineState
 from swarmbook.providers.lab.machines import Machines
 from swarmbook.providers.lab.provider import LabProvider
 from swarmbook.ssh.commands import Script, lines, sh
-
-T = TypeVar("T")
 
 #: The name suffix of the folder whose files fill a disk. The folder is next to the data folder.
 _FILL_SUFFIX = "swarmbook-drill"
@@ -292,7 +289,7 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
 
-    def until(self, what: str, probe: Callable[[], tuple[bool, T]]) -> T:
+    def until[T](self, what: str, probe: Callable[[], tuple[bool, T]]) -> T:
         """Wait until a precondition for injecting the fault holds.
 
         Raises:

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
 
 from swarmbook.agent.replica import ADD_HISTORY_COLUMN, CREATE_TABLE, highest_gtids
 from swarmbook.base.codes import Code
@@ -27,8 +26,6 @@ from swarmbook.ssh.hosts import Host
 
 _CREATE_SOURCE_TABLE = f"CREATE DATABASE IF NOT EXISTS swarmbook; {CREATE_TABLE}; "
 _WRITE_SOURCE_ROW = "REPLACE INTO swarmbook.following VALUES (1, '{source}', '{hosts}', '{login}', '{start}', {wanted}, UTC_TIMESTAMP(3), '{history}')"
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -136,7 +133,7 @@ class ReplicationPair:
         )
 
 
-def _ask_all_members(book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
+def _ask_all_members[T](book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
     def result_or_error(host: Host) -> T | SwarmbookError:
         try:
             return ask(host)

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cache, partial
 from types import SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 from swarmbook.base.codes import Code
@@ -28,7 +28,6 @@ from swarmbook.providers.ec2.types import CLUSTER_TAG, Image, Instance, Instance
 from swarmbook.providers.recording import cloud_request
 from swarmbook.ssh.probe import device, line, name, network, number, understood
 
-T = TypeVar("T")
 _RETRY_DELAYS_S = (0.5, 1.0, 2.0, 4.0, 8.0)
 _LOOPBACK = "127.0.0.1", "localhost", "::1"
 #: Matches the EC2 error code, which libcloud puts before the first colon of the message.
@@ -412,7 +411,9 @@ class Ec2Api:
                     request.exit = 1
                 raise
 
-    def _call(self, what: str, call: Callable[[Any], T], command: Sequence[str] = (), *, is_order: bool = False) -> T:
+    def _call[T](
+        self, what: str, call: Callable[[Any], T], command: Sequence[str] = (), *, is_order: bool = False
+    ) -> T:
         """Make an API call with retries. An order is retried only after rate limiting.
 
         ``command`` has the equivalent arguments of ``aws ec2``, with which each attempt is recorded.

@@ -12,7 +12,7 @@ import contextlib
 import shlex
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 from swarmbook.base.codes import Code
@@ -27,7 +27,6 @@ from swarmbook.providers.softlayer.simulator.auth import USERNAME
 from swarmbook.providers.softlayer.types import AccountKey, Instance, Offering, Price, Spec, parse_price, parse_text
 from swarmbook.ssh.probe import understood
 
-T = TypeVar("T")
 _INSTANCE_MASK = (
     "mask[id,hostname,domain,primaryIpAddress,primaryBackendIpAddress,provisionDate,powerState[keyName],"
     "activeTransaction[id,transactionStatus[name,friendlyName]],tagReferences[tag[name]],userData[value],sshKeys[fingerprint]]"
@@ -260,7 +259,7 @@ class SoftLayerApi:
                     request.exit = 1
                 raise
 
-    def _read(self, what: str, call: Callable[[], T], command: Sequence[str] = ()) -> T:
+    def _read[T](self, what: str, call: Callable[[], T], command: Sequence[str] = ()) -> T:
         for pause in (*_RETRY_DELAYS_S, None):
             try:
                 with self._recorded(command, read_only=True):
@@ -273,7 +272,7 @@ class SoftLayerApi:
             self._sleep(pause)
         raise AssertionError("not reached")
 
-    def _write(self, what: str, call: Callable[[], T], command: Sequence[str] = ()) -> T:
+    def _write[T](self, what: str, call: Callable[[], T], command: Sequence[str] = ()) -> T:
         try:
             with self._recorded(command):
                 return call()

@@ -1,7 +1,7 @@
 """Order and cancel SoftLayer instances, and handle lost responses safely."""
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, WaitTimeout
@@ -12,8 +12,6 @@ from swarmbook.providers.softlayer.ssh_key import RegisteredKey
 from swarmbook.providers.softlayer.types import Instance, Spec
 from swarmbook.render.progress import Progress
 
-T = TypeVar("T")
-
 #: Give up cancelling an instance after this many consecutive rejections while it has no active transaction.
 _MAX_REFUSALS = 3
 
@@ -21,7 +19,7 @@ _MAX_REFUSALS = 3
 class _WaitFor(Protocol):
     """:func:`swarmbook.base.wait.wait_for`, with its polling intervals set."""
 
-    def __call__(
+    def __call__[T](
         self,
         what: str,
         probe: Callable[[], tuple[bool, T]],

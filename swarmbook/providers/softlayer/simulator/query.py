@@ -6,12 +6,12 @@ A mask selects the properties of an object, and a filter selects objects
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from swarmbook.providers.softlayer.simulator.faults import ServiceError
 
 #: A parsed mask, which maps each property to its nested mask.
-Mask: TypeAlias = "dict[str, Mask]"
+type Mask = "dict[str, Mask]"
 _TOKEN = re.compile(r"[A-Za-z_][A-Za-z0-9_]*|[\[\],.]|\([^)]*\)")
 
 
