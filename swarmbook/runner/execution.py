@@ -102,7 +102,7 @@ def _is_failure(output: Any) -> bool:
 class _MaskingClient(NotebookClient):
     """An nbclient client that masks and reports every kernel message."""
 
-    execution: Execution
+    execution: "Execution"  # noqa: UP037 - traitlets evaluates annotations when the class is created
 
     def process_message(self, msg: Any, cell: Any, cell_index: int) -> Any:
         kind = msg["msg_type"]
