@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 import zipfile
@@ -12,7 +11,8 @@ from typing import Any
 import pytest
 
 from swarmbook.docker.api import Engine
-from swarmbook.images.bases import find_base
+
+from .python_image import python_image
 
 #: The test is slow: it installs from the package index twice, and creates a virtual environment in the clone.
 pytestmark = pytest.mark.long
@@ -27,27 +27,17 @@ def sh(command: str, cwd: Path, **environment: str) -> subprocess.CompletedProce
 
 
 def check_ci_image(dist: Path, tmp_path: Path, docker: Any) -> None:
-    """Build and run the CI image, as docs/team.md#run-from-ci describes.
-
-    The base image gets this computer's CA certificates, because pip contacts the index from inside it.
-    """
-    (tmp_path / "base").mkdir()
-    for file in Path("/usr/local/share/ca-certificates").glob("*.crt"):
-        shutil.copy(file, tmp_path / "base")
-    base = find_base(Engine(docker, "this computer"), "debian:trixie-slim").reference
-    (tmp_path / "base" / "Dockerfile").write_text(f"FROM {base}\nCOPY . /usr/local/share/ca-certificates/\n")
+    """Build and run the CI image, as docs/team.md#run-from-ci describes."""
+    base = python_image(Engine(docker, "this computer"))
     tag = f"swarmbook-test-runner-{os.getpid()}"
     try:
-        for command in (
-            f"docker build -q -t {tag}-base {tmp_path}/base",
-            f"docker build -q --network host --build-arg BASE={tag}-base -f {ROOT}/docs/ci/Dockerfile -t {tag} {dist}",
-        ):
-            done = sh(command, tmp_path)
-            assert done.returncode == 0, done.stdout + done.stderr
+        options = f"-q --network host --build-arg BASE={base} -f {ROOT}/docs/ci/Dockerfile"
+        done = sh(f"docker build {options} -t {tag} {dist}", tmp_path)
+        assert done.returncode == 0, done.stdout + done.stderr
         result = sh(f"docker run --rm --network none {tag} swarmbook --version", tmp_path)
         assert VERSION in result.stdout, result
     finally:
-        sh(f"docker rmi -f {tag} {tag}-base", tmp_path)
+        sh(f"docker rmi -f {tag}", tmp_path)
 
 
 def test_make_release_builds_signed_artifacts_and_a_working_ci_image(tmp_path: Path, docker_engine: Any) -> None:

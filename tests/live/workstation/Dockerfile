@@ -10,7 +10,7 @@ RUN set -eu; \
     apt-get update -q; \
     apt-get install -q -y --no-install-recommends \
         apparmor ca-certificates docker-registry e2fsprogs iproute2 kmod linux-image-cloud-amd64 make openssh-client \
-        procps python3-venv qemu-system-x86 systemd-sysv tinyproxy-bin udev zstd; \
+        procps qemu-system-x86 systemd-sysv tinyproxy-bin udev zstd; \
     apt-get install -q -y --no-install-recommends -t testing containerd docker-cli docker.io runc; \
     cd /tmp; \
     apt-get download -q mariadb-server/testing; \

@@ -14,12 +14,21 @@ from swarmbook.images.network import ca_bundle
 from swarmbook.providers.lab.privileges import machine_privileges
 
 from ..conftest import ROOT, Machine, until
+from ..python_image import python_image
 
 FOLDER = Path(__file__).parent
 PROJECT = "/home/user/project"
 BASE = "127.0.0.1:5000/company/debian:13"
 _IMAGE = "localhost:1/swarmbook/test-workstation:latest"
-_INSTALLATION = ("Makefile", "pyproject.toml", "README.md", "LICENSE", "requirements/*.txt", "tools/install.sh")
+_INSTALLATION = (
+    "Makefile",
+    "pyproject.toml",
+    "README.md",
+    "LICENSE",
+    ".python-version",
+    "requirements/*.txt",
+    "tools/*.sh",
+)
 
 
 class Workstation(Machine):
@@ -46,7 +55,7 @@ def _build(engine):
     context = {f"project/{name}": data for name, data in _files(*_INSTALLATION, "swarmbook/*.py").items()}
     context["ca.pem"] = ca_bundle()
     context["Dockerfile"] = (FOLDER / "Dockerfile").read_text()
-    arguments = {"BASE": find_base(engine, "debian:trixie-slim").reference}
+    arguments = {"BASE": python_image(engine)}
     labels = {"swarmbook.image": "test-workstation"}
     build_image(engine, _IMAGE, build_tar(context, 0o755), "Dockerfile", arguments=arguments, labels=labels, say=print)
 

@@ -82,7 +82,7 @@ def test_the_locked_version_of_every_requirement_is_within_its_declared_range(
             assert requirement.specifier.contains(exact.version), f"{requirement} and {pin}"
 
 
-@pytest.mark.parametrize("version", ["3.10", "3.11", "3.12", "3.13", "3.14"])
+@pytest.mark.parametrize("version", ["3.15", "3.16"])
 def test_all_lock_files_pin_the_same_version_of_each_package_per_python(
     root: Path, project: dict[str, Any], version: str
 ) -> None:
@@ -111,6 +111,16 @@ def test_the_compatibility_page_lists_the_current_format_versions(root: Path) ->
     formats.append(node_documents._FORMAT)
     expected = [(each.newest, each.oldest) for each in formats] + [(hooks.FORMAT, hooks.FORMAT)]
     assert [(int(newest), int(oldest)) for _, newest, oldest in rows] == expected
+
+
+def test_every_file_requires_the_python_of_python_version(root, project):
+    version = (root / ".python-version").read_text().strip()
+    tools = tomllib.loads((root / "pyproject.toml").read_text())["tool"]
+    assert project["requires-python"] == f">={version}"
+    assert tools["ruff"]["target-version"] == f"py{version.replace('.', '')}"
+    assert tools["mypy"]["python_version"] == version
+    assert f"ARG BASE=python:{version}-" in (root / "docs/ci/Dockerfile").read_text()
+    assert f'"{version} or newer"' in (root / "swarmbook/phases/start/prerequisites.py").read_text()
 
 
 def test_rich_is_not_a_direct_dependency(project: dict[str, Any]) -> None:
@@ -168,30 +178,6 @@ def test_no_file_contains_a_registry_address(root: Path) -> None:
         assert not re.search(r"index-url|find-links|trusted-host|https?://", text.replace("--no-emit-index-url", "")), (
             name
         )
-
-
-@pytest.mark.parametrize("target", ["run", "book"])
-def test_an_old_python_or_a_missing_venv_module_is_reported_in_one_line(
-    root: Path, tmp_path: Path, target: str
-) -> None:
-    """A script simulates the interpreter. When called with `-c`, the script exits as Python 3.9 would."""
-    (tmp_path / "requirements").mkdir()
-    for name in ("pyproject.toml", f"requirements/{target}.txt", "Makefile"):
-        (tmp_path / name).write_text((root / name).read_text())
-    old = tmp_path / "python"
-    for script, words in (
-        ("exit 1", "3.10"),
-        ('case "$2" in *ensurepip*) exit 1;; esac', "apt-get install python3-venv"),
-    ):
-        old.write_text(f"#!/bin/sh\n{script}\n")
-        old.chmod(0o755)
-        done = subprocess.run(
-            ["make", target, f"PYTHON={old}"], cwd=tmp_path, capture_output=True, text=True, check=False
-        )
-        assert done.returncode == 2
-        assert words in done.stdout
-        assert len(done.stdout.splitlines()) == 1
-        assert not (tmp_path / ".venv").exists()
 
 
 def test_missing_test_programs_are_reported_in_one_line(root: Path, tmp_path: Path) -> None:
