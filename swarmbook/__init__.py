@@ -7,10 +7,7 @@ This module is the public API; see docs/api.md. Each name is imported on first u
 """
 
 import importlib
-import sys
 from typing import TYPE_CHECKING, Any
-
-from swarmbook._released import MovedModules
 
 if TYPE_CHECKING:
     from swarmbook import consul, galera, provision, swarm
@@ -64,6 +61,3 @@ def __getattr__(name: str) -> Any:
 
 def __dir__() -> list[str]:
     return sorted({*globals(), *__all__})
-
-
-sys.meta_path.insert(0, MovedModules())

@@ -104,7 +104,8 @@ def old_project(tmp_path: Path) -> Callable[[str], Path]:
         subprocess.run(["tar", "-x"], cwd=source, input=archive.stdout, check=True)
         init = [sys.executable, "-c", "from swarmbook.cli import main; main()", "init", str(project)]
         subprocess.run(init, cwd=source, check=True)  # `python -c` imports the old version from the working directory
-        assert json.loads((project / ".swarmbook.json").read_text())["version"] == "0.1.0"
+        version = json.loads((project / ".swarmbook.json").read_text())["version"]
+        assert f'__version__ = "{version}"' in (source / "swarmbook" / "__init__.py").read_text()
         return project
 
     return make

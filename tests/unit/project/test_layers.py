@@ -16,7 +16,6 @@ PUBLIC = {
     "__init__.py",
     "notebook.py",
     "__main__.py",
-    "_released.py",
 }
 
 
