@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import subprocess
 import sys
 from collections import Counter
 from collections.abc import Generator
@@ -53,6 +54,18 @@ def require_programs(*programs: str) -> None:
     for program in programs:
         if shutil.which(program, path=_PATH) is None:
             pytest.skip(f"{program} is not installed; run: tools/needs.sh {program}")
+
+
+def require_python(name: str) -> str:
+    """Return the first interpreter with this name that starts, or skip the current test."""
+    # Whether pyenv's shim starts depends on the working directory, so ask for the path of the interpreter itself.
+    for folder in _PATH.split(os.pathsep):
+        if program := shutil.which(name, path=folder):
+            command = [program, "-ISc", "import sys; print(sys.executable)"]
+            result = subprocess.run(command, capture_output=True, text=True, check=False)
+            if result.returncode == 0:
+                return result.stdout.strip()
+    pytest.skip(f"{name} is not installed; run: uv python install {name.removeprefix('python')}")
 
 
 def _skip_if_a_program_cannot_start() -> Generator[None]:

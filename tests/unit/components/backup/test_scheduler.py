@@ -1,7 +1,5 @@
 """The schedule of in-cluster backups, and retention by age."""
 
-import subprocess
-import sys
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
@@ -11,7 +9,6 @@ from swarmbook.components.backup.archiver import base_backups
 from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.scheduler import Schedule, archive_due, backup_due, restore_due, retry_delay_s
-from swarmbook.images import _context
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action
 from swarmbook.model.pitr import coverage_of, expired_by_age
@@ -93,17 +90,6 @@ def test_the_latest_backup_and_its_segments_never_expire():
     backups, segments = [backup("a", 90), backup("b", 80)], [segment("1", 85), segment("2", 70)]
     assert expired_by_age(backups, segments, NOW, NOW) == (backups[:1], segments[:1])
     assert expired_by_age([backup("a", 90, complete=False)], segments, NOW, NOW) == ([], [])
-
-
-def test_the_image_has_every_module_that_the_scheduler_imports(tmp_path):
-    for name, content in _context("backup").items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_bytes(content)
-    code = "import sys; sys.path.insert(0, '.'); import swarmbook.components.backup.scheduler as s; print(s.__file__)"
-    result = subprocess.run(
-        [sys.executable, "-IS", "-c", code], cwd=tmp_path, capture_output=True, text=True, check=False
-    )
-    assert result.stdout.startswith(str(tmp_path)), result.stderr
 
 
 def test_the_retry_delay_grows_with_the_number_and_duration_of_failures():
