@@ -89,7 +89,7 @@ LIBRARY_GROUPS = (
     ),
     _library_group(
         "yaml json tomllib configparser csv xml tarfile zipfile gzip zlib lzma bz2 binascii cryptography pydantic "
-        "pydantic_core pyexpat jsonschema zstandard",
+        "pydantic_core pyexpat jsonschema compression",
         error=WorldError,
         code=Code.NOT_UNDERSTOOD,
         what="a file or response has an invalid format",

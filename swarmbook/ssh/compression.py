@@ -4,8 +4,7 @@ Data is compressed only in transit. It is stored uncompressed, so that the repos
 """
 
 from collections.abc import Callable, Iterable, Iterator
-
-import zstandard
+from compression import zstd
 
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.ssh.channel import Sink
@@ -20,21 +19,14 @@ _CHUNK_BYTES = 1 << 20
 
 def compress(chunks: Iterable[bytes]) -> Iterator[bytes]:
     """Compress chunks for a node to decompress with :data:`DECOMPRESS`."""
-    compressor = zstandard.ZstdCompressor(level=1, write_checksum=True).compressobj()
+    options: dict[int, int] = {
+        zstd.CompressionParameter.compression_level: 1,
+        zstd.CompressionParameter.checksum_flag: 1,
+    }
+    compressor = zstd.ZstdCompressor(options=options)
     for chunk in chunks:
         yield compressor.compress(chunk)
     yield compressor.flush()
-
-
-class _SinkFile:
-    """Adapts a sink to the file interface."""
-
-    def __init__(self, sink: Sink) -> None:
-        self._sink = sink
-
-    def write(self, chunk: bytes) -> int:
-        self._sink(bytes(chunk))
-        return len(chunk)
 
 
 def decompressing_sink(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> Sink:
@@ -43,12 +35,20 @@ def decompressing_sink(sink: Sink, garbled: Callable[[str], SwarmbookError]) -> 
     The caller must detect truncation from the data. If the input is corrupt, ``garbled`` is called with a message and
     returns the error to raise.
     """
-    decompressor = zstandard.ZstdDecompressor().stream_writer(_SinkFile(sink), write_size=_CHUNK_BYTES)
+    decompressor = zstd.ZstdDecompressor()
 
     def write(chunk: bytes) -> None:
-        try:
-            decompressor.write(chunk)
-        except zstandard.ZstdError as error:
-            raise garbled(f"decompression failed: {error}") from None
+        nonlocal decompressor
+        while chunk or not decompressor.needs_input:
+            try:
+                data = decompressor.decompress(chunk, _CHUNK_BYTES)
+            except zstd.ZstdError as error:
+                raise garbled(f"decompression failed: {error}") from None
+            chunk = b""
+            if decompressor.eof:  # a decompressor reads only one frame
+                chunk = decompressor.unused_data
+                decompressor = zstd.ZstdDecompressor()
+            if data:
+                sink(data)
 
     return write

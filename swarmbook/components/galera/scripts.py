@@ -2,16 +2,14 @@
 
 import bz2
 import gzip
-import io
 import lzma
 import re
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from compression import zstd
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
-
-import zstandard
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
@@ -32,7 +30,7 @@ _OPENERS: Mapping[str, Callable[[Path], Any]] = {
     ".sql.gz": gzip.GzipFile,
     ".sql.bz2": bz2.BZ2File,
     ".sql.xz": lzma.LZMAFile,
-    ".sql.zst": lambda path: io.BufferedReader(zstandard.open(path, "rb")),
+    ".sql.zst": zstd.ZstdFile,
 }
 #: The first bytes of files that the MariaDB client and bash cannot run.
 _BINARY_SIGNATURES = {
@@ -171,7 +169,7 @@ def _classify(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
                     problems[path.name] = (
                         f"reads {name}, which is not in the directory; a script cannot read files outside it"
                     )
-        except (OSError, EOFError, lzma.LZMAError, zlib.error, zstandard.ZstdError) as error:
+        except (OSError, EOFError, lzma.LZMAError, zlib.error, zstd.ZstdError) as error:
             if isinstance(error, OSError) and error.filename:
                 raise
             problems[path.name] = f"cannot be decompressed: {error}"
@@ -185,7 +183,8 @@ def _classify(entries: Sequence[Path]) -> tuple[dict[str, str], Scripts]:
 def _content_problem(path: Path) -> str:
     kind = _script_extension(path.name)
     with _OPENERS.get(kind, _OPENERS[".sql"])(path) as content:
-        start = content.read(8)
+        # The xz, bzip2 and zstd readers would report an empty file as truncated.
+        start = content.read(8) if path.stat().st_size else b""
     # An empty compressed file is the usual result of a failed `mariadb-dump | gzip`.
     if not start and kind not in (".sql", ".sh"):
         return "empty: create the compressed file again"

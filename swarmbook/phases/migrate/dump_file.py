@@ -9,11 +9,10 @@ import shlex
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
+from compression import zstd
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
-
-import zstandard
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
@@ -24,7 +23,7 @@ _OPENERS: dict[bytes, Callable[..., Any]] = {
     rb"BZh": bz2.open,
     rb"\xfd7zXZ": lzma.open,
     # pzstd starts its files with a skippable frame.
-    rb"\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18": zstandard.open,
+    rb"\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18": zstd.open,
 }
 _DUMP_AGAIN = "create the dump again with mariadb-dump or mysqldump; then: swarmbook migrate PARAMS --dump FILE"
 #: The files of a dump folder that are loaded before and after the rows, as mydumper and Workbench name them.
@@ -168,5 +167,5 @@ def read_chunks(file: Path, size: int = 8 << 20) -> Iterator[bytes]:
             while chunk := stream.read(size):
                 yield chunk
     # zipfile raises RuntimeError for an encrypted file or an unknown compression method.
-    except (OSError, zlib.error, lzma.LZMAError, zstandard.ZstdError, zipfile.BadZipFile, RuntimeError) as error:
+    except (OSError, zlib.error, lzma.LZMAError, zstd.ZstdError, zipfile.BadZipFile, RuntimeError) as error:
         raise invalid_dump_error(file, str(error)) from None

@@ -63,6 +63,7 @@ def _local_checks(root: Path) -> list[Check]:
     return [
         Check("here", "system", wanted="Linux or macOS", seen=system, ok=system in ("Linux", "Darwin")),
         Check("here", "Python", wanted="3.15 or newer", seen=platform.python_version(), ok=sys.version_info >= (3, 15)),
+        _zstd_check(),
         Check(
             "here",
             "packages",
@@ -100,6 +101,17 @@ def _local_checks(root: Path) -> list[Check]:
             ok=True,
         ),
     ]
+
+
+def _zstd_check() -> Check:
+    """Check for compression.zstd, which Python omits if it is built without the zstd library."""
+    try:
+        importlib.import_module("compression.zstd")
+    except ImportError:
+        actual = "missing; install libzstd-dev and build Python again, or run: uv python install 3.15"
+    else:
+        actual = "available"
+    return Check("here", "Python module compression.zstd", wanted="available", seen=actual, ok=actual == "available")
 
 
 def _installed_version(name: str) -> str:

@@ -91,7 +91,7 @@ LIBRARIES = {
     "jupyter_client": ("jupyter_client.kernelspec",),
     "zmq": ("zmq.error",),
     "pydantic": ("pydantic.errors",),
-    "zstandard": ("zstandard",),
+    "compression": ("compression.zstd",),
     "system": ("ssl", "socket", "subprocess", "zlib", "tarfile", "zipfile", "gzip", "binascii", "tomllib", "configparser"),
 }  # fmt: skip
 _IGNORED = (KeyboardInterrupt, SystemExit, GeneratorExit, Warning)
@@ -134,10 +134,7 @@ def _instantiate(cls: type[Exception]) -> Exception:
 def _foreign() -> Iterator[Exception]:
     for modules in LIBRARIES.values():
         for name in modules:
-            try:
-                module = importlib.import_module(name)
-            except ModuleNotFoundError:  # tomllib exists since Python 3.11
-                continue
+            module = importlib.import_module(name)
             for found in vars(module).values():
                 if (
                     isinstance(found, type)
@@ -198,7 +195,7 @@ class DeadConnection:
 
 _LIBRARY_PACKAGES = {
     "docker", "requests", "urllib3", "paramiko", "fabric", "invoke", "pymysql", "SoftLayer", "libcloud", "yaml", "filelock", "nbformat",
-    "nbclient", "papermill", "jupyter_client", "zmq", "cryptography", "zstandard",
+    "nbclient", "papermill", "jupyter_client", "zmq", "cryptography", "compression",
 }  # fmt: skip
 
 #: Modules that call a service, a host or an engine through a library. Each is tested with every exception below.

@@ -7,10 +7,10 @@ import lzma
 import re
 import subprocess
 import zipfile
+from compression import zstd
 from unittest.mock import Mock
 
 import pytest
-import zstandard
 from hypothesis import given
 from hypothesis import strategies as st
 from pymysql.converters import escape_string
@@ -58,7 +58,7 @@ def zipped(data):
 
 
 def with_skippable_frame(data):
-    return b"\x50\x2a\x4d\x18\0\0\0\0" + zstandard.compress(data)
+    return b"\x50\x2a\x4d\x18\0\0\0\0" + zstd.compress(data)
 
 
 def new_definer(database, old):
@@ -69,7 +69,7 @@ def skipped_lines(skipped):
     return sorted(lines for part in skipped.parts.values() for lines in part.lines)
 
 
-FORMATS = [bytes, gzip.compress, bz2.compress, lzma.compress, zstandard.compress, with_skippable_frame, zipped]
+FORMATS = [bytes, gzip.compress, bz2.compress, lzma.compress, zstd.compress, with_skippable_frame, zipped]
 
 
 @pytest.mark.parametrize("encode", [*FORMATS, lambda data: b"\xef\xbb\xbf" + data.replace(b"\n", b"\r\n")])

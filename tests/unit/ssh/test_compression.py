@@ -1,9 +1,9 @@
 """Data that is compressed for SSH arrives unchanged, and corrupt input is reported."""
 
 import random
+from compression import zstd
 
 import pytest
-import zstandard
 
 from swarmbook.base.errors import WorldError
 from swarmbook.ssh.compression import compress, decompressing_sink
@@ -18,7 +18,7 @@ def broken(message: str) -> WorldError:
 @pytest.mark.parametrize("size", [1, 7, 4096, 1 << 20])
 def test_data_is_decompressed_in_chunks_of_any_size(size: int) -> None:
     data = DATA[: size * 100_000]
-    sent = zstandard.compress(data)
+    sent = zstd.compress(data)
     pieces: list[bytes] = []
     take = decompressing_sink(pieces.append, broken)
     for at in range(0, len(sent), size):
@@ -29,20 +29,20 @@ def test_data_is_decompressed_in_chunks_of_any_size(size: int) -> None:
 def test_compressed_data_is_valid_zstd() -> None:
     sent = b"".join(compress(DATA[at : at + 100_000] for at in range(0, len(DATA), 100_000)))
     assert len(sent) < len(DATA) / 10
-    assert zstandard.ZstdDecompressor().decompressobj().decompress(sent) == DATA
-    assert zstandard.ZstdDecompressor().decompressobj().decompress(b"".join(compress([]))) == b""
+    assert zstd.decompress(sent) == DATA
+    assert zstd.decompress(b"".join(compress([]))) == b""
 
 
 def test_highly_compressed_input_is_delivered_in_bounded_chunks() -> None:
     sizes: list[int] = []
-    decompressing_sink(lambda piece: sizes.append(len(piece)), broken)(zstandard.compress(bytes(300 << 20)))
+    decompressing_sink(lambda piece: sizes.append(len(piece)), broken)(zstd.compress(bytes(300 << 20)))
     assert sum(sizes) == 300 << 20 and max(sizes) <= 1 << 20
 
 
 def test_invalid_zstd_input_raises_the_error_that_the_caller_supplies() -> None:
     with pytest.raises(WorldError, match="it broke off") as error:
         decompressing_sink(lambda _: None, broken)(b"bash: zstd: command not found\n")
-    assert "zstd" in error.value.seen
+    assert "Zstandard" in error.value.seen
 
 
 def test_an_error_from_the_sink_propagates() -> None:
@@ -50,4 +50,4 @@ def test_an_error_from_the_sink_propagates() -> None:
         raise KeyError(len(piece))
 
     with pytest.raises(KeyError):
-        decompressing_sink(full, broken)(zstandard.compress(DATA))
+        decompressing_sink(full, broken)(zstd.compress(DATA))

@@ -4,13 +4,13 @@ import io
 import struct
 import tarfile
 import zlib
+from compression import zstd
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
-import zstandard
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -655,7 +655,7 @@ class Node:
         return FINGERPRINT if "as fingerprint" in probe.script else self.logs
 
     def run(self, script: str, *, flow: Any, **_: object) -> Output:
-        flow.sink(zstandard.compress(self.stream if "tar --create" in script else b""))
+        flow.sink(zstd.compress(self.stream if "tar --create" in script else b""))
         return Output(0, "", "")
 
 

@@ -4,10 +4,10 @@ import bz2
 import gzip
 import lzma
 import os
+from compression import zstd
 from pathlib import Path
 
 import pytest
-import zstandard
 
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.scripts import _DEFAULT_REJECTION_REASON, Progress, initial_scripts
@@ -33,7 +33,7 @@ def test_an_empty_setting_means_no_init_scripts() -> None:
 
 def test_every_supported_script_type_runs_in_name_order(folder: Path) -> None:
     put(folder, b__sql=CREATE, a__SQL=CREATE, c__sql__gz=gzip.compress(CREATE), d__sql__xz=lzma.compress(CREATE))
-    put(folder, e__sql__bz2=bz2.compress(CREATE), f__sql__zst=zstandard.compress(CREATE), g__sh=b"echo ok\n")
+    put(folder, e__sql__bz2=bz2.compress(CREATE), f__sql__zst=zstd.compress(CREATE), g__sh=b"echo ok\n")
     scripts = initial_scripts(str(folder))
     assert scripts.run == ("a.SQL", "b.sql", "c.sql.gz", "d.sql.xz", "e.sql.bz2", "f.sql.zst", "g.sh")
     assert [path.name for path in scripts.files] == list(scripts.run)
@@ -51,11 +51,9 @@ def test_every_supported_script_type_runs_in_name_order(folder: Path) -> None:
         b"/*!40101 SET NAMES utf8 */;\nsource load.dump",
     ],
 )
-@pytest.mark.parametrize("compress", [bytes, gzip.compress, lzma.compress, bz2.compress, zstandard.compress])
+@pytest.mark.parametrize("compress", [bytes, gzip.compress, lzma.compress, bz2.compress, zstd.compress])
 def test_a_sourced_file_is_uploaded_with_its_script(folder: Path, source: bytes, compress: object) -> None:
-    suffix = {gzip.compress: ".gz", lzma.compress: ".xz", bz2.compress: ".bz2", zstandard.compress: ".zst"}.get(
-        compress, ""
-    )  # type: ignore[call-overload]
+    suffix = {gzip.compress: ".gz", lzma.compress: ".xz", bz2.compress: ".bz2", zstd.compress: ".zst"}.get(compress, "")  # type: ignore[call-overload]
     (folder / f"all.sql{suffix}").write_bytes(compress(source))  # type: ignore[operator]
     put(folder, load__dump=b"INSERT INTO t VALUES (1);\n")
     scripts = initial_scripts(str(folder))
@@ -98,7 +96,7 @@ def test_the_word_source_inside_a_statement_is_not_an_include(folder: Path, sql:
         ("bad.sql.gz", b"not packed", "decompressed"),
         ("zero.sql.gz", b"", "empty"),
         ("zero.sql.zst", b"", "empty"),
-        ("zero.sql.xz", b"", "decompressed"),
+        ("zero.sql.xz", b"", "empty"),
         ("failed.sql.gz", gzip.compress(b"", mtime=0), "empty"),
         ("corrupt.sql.gz", gzip.compress(CREATE, mtime=0)[:10] + b"\xff" * 20, "decompressed"),
         ("bad.sql.zst", b"not packed", "decompressed"),
