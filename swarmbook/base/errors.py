@@ -109,9 +109,12 @@ class SwarmbookError(Exception):
             self.code = Code(code)
 
     def __str__(self) -> str:
-        from swarmbook.base.catalog import find_entry  # imported late, because most processes never format an error
-
-        failure = find_entry(self.code, self.seen)
+        try:
+            from swarmbook.base.catalog import find_entry  # imported late, because most processes never format an error
+        except ModuleNotFoundError:  # the backup image has no error catalogue
+            failure = None
+        else:
+            failure = find_entry(self.code, self.seen)
         fields = {
             "where": self.where,
             "expected": self.wanted,

@@ -214,8 +214,7 @@ class Scheduler:
             work()
         except Exception as error:
             # Catch everything: the status must report any failure, and the schedule must continue.
-            # Build the message here, because printing a SwarmbookError needs the error catalogue, which is not in the
-            # scheduler's image.
+            # The full text of a SwarmbookError has several lines and advice for the control host.
             message = mask(
                 f"{error.what}: {error.seen}" if isinstance(error, SwarmbookError) else str(error) or repr(error)
             )

@@ -19,14 +19,15 @@ IMAGES = {"galera": ("agent", "swarmbook/agent"), "backup": ("swarmbook", "swarm
 IMPORT_AND_DOCTEST = """
     import doctest, importlib, pathlib
 
-    runner = doctest.DocTestRunner(optionflags=doctest.ELLIPSIS)
+    attempted = 0
     for file in sorted(pathlib.Path().rglob("*.py")):
         module = importlib.import_module(".".join(file.with_suffix("").parts).removesuffix(".__init__"))
-        for test in doctest.DocTestFinder().find(module):
-            # Printing this error needs the error catalogue, which no image has.
-            if test.name != "swarmbook.base.errors.SwarmbookError":
-                runner.run(test)
-    assert runner.tries and not runner.failures
+        # The examples of probes use sh without importing it.
+        names = {"sh": importlib.import_module("swarmbook.ssh.commands").sh} if file.parent.name == "ssh" else {}
+        result = doctest.testmod(module, extraglobs=names, optionflags=doctest.ELLIPSIS)
+        assert not result.failed, file
+        attempted += result.attempted
+    assert attempted
 """
 CALLS = {
     "galera": """
@@ -65,7 +66,7 @@ CALLS = {
             print(target, pitr.plan_restore(target, [], [], "lab/galera", index_of=bytes))
         for member in (*Code, *BackupMetric, *pitr.Obstacle):
             assert str(member) == f"{member}" == json.loads(json.dumps(member)) == member.value
-        print(UsageError("the dump is invalid", next="dump again", code=Code.DUMP_INVALID).code)
+        print(UsageError("the dump is invalid", next="dump again", code=Code.DUMP_INVALID))
         print(format_size(123_456_789), sh("cat @{file}", file="a b"))
     """,
 }
