@@ -7,9 +7,9 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-VERSION = "3.18.0"
+VERSION = "3.19.0"
 #: SHA-256 of the package's archive. To upgrade, change the version and take the new digest from `npm pack`.
-DIGEST = "18d9703510fae9209da9e26ce3d13c59f083b4abcff003a3bba958e03918a862"
+DIGEST = "2967a6b2c00c8accec700a678f7596da2e6ec4ea69336b48fe168b2531ac98e5"
 #: The files that the site needs: path in the archive, and name in the site.
 FILES = {
     "package/dist/bundle/asciinema-player.min.js": "asciinema-player.min.js",
