@@ -238,7 +238,7 @@ def warm_images() -> float:
 def describe_machine() -> dict[str, Any]:
     """Describe this computer's hardware and software versions."""
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+    cores = os.process_cpu_count()
     return {
         "cores": cores,
         "memory_gib": round(memory, 1),

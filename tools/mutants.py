@@ -104,18 +104,18 @@ def mutations_of(node: ast.AST) -> Iterator[tuple[str, ast.expr | str]]:
 
 
 def mutable_children(node: ast.AST) -> Iterator[ast.AST]:
-    """Yield a node's children, except annotations, docstrings, `__all__` and f-strings.
-
-    Before 3.12, Python reports wrong positions inside f-strings.
-    """
-    if isinstance(node, ast.JoinedStr) or (isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__"):
+    """Yield a node's children, except annotations, docstrings, `__all__` and the literal text of f-strings."""
+    if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__":
+        return
+    if isinstance(node, ast.JoinedStr):
+        yield from (part.value for part in node.values if isinstance(part, ast.FormattedValue))
         return
     left_out: list[ast.AST | None] = []
     if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
         left_out += [getattr(node, "returns", None), *node.decorator_list]
     if isinstance(node, (ast.arg, ast.AnnAssign)):
         left_out.append(node.annotation)
-    if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in ("cast", "TypeVar"):
+    if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "cast":
         return
     for child in ast.iter_child_nodes(node):
         text = isinstance(child, ast.Expr) and isinstance(child.value, ast.Constant)

@@ -88,7 +88,7 @@ def parse_since(text: str, now: datetime | None = None) -> datetime:
         age = timedelta(seconds=int(match[1]) * {"s": 1, "m": 60, "h": 3600, "d": 86400}[match[2]])
         return (now or datetime.now(UTC)) - age
     try:
-        parsed = datetime.fromisoformat(text.strip().replace("Z", "+00:00"))
+        parsed = datetime.fromisoformat(text.strip())
     except ValueError:
         raise UsageError(
             f"--since {text} is not a valid time",

@@ -102,7 +102,7 @@ def parse_expiry(text: str, now: datetime) -> datetime:
         if duration := re.fullmatch(r"(\d+)([smhd])", text):
             expires = now + timedelta(seconds=int(duration[1]) * _SECONDS_PER_UNIT[duration[2]])
         elif ":" in text:
-            expires = datetime.fromisoformat(text.replace("Z", "+00:00"))
+            expires = datetime.fromisoformat(text)
         else:
             expires = datetime.strptime(f"{text} 23:59:59Z", "%Y-%m-%d %H:%M:%S%z")
         expires = expires.replace(tzinfo=expires.tzinfo or UTC, microsecond=0).astimezone(UTC)

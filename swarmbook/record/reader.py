@@ -146,7 +146,7 @@ def _read_json_object(path: Path) -> dict[str, Any]:
 
 def _parse_time(text: Any) -> float:
     try:
-        parsed = datetime.fromisoformat(str(text).replace("Z", "+00:00"))
+        parsed = datetime.fromisoformat(str(text))
     except ValueError:
         return 0.0
     return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()

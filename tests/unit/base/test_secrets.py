@@ -164,7 +164,7 @@ def test_a_secret_written_within_the_same_mtime_tick_is_masked(home: Path, monke
     mask("anything")
     scandir = os.scandir
 
-    def once(path: Any = ".") -> Any:  # since Python 3.13, pathlib also calls the patched function for other folders
+    def once(path: Any = ".") -> Any:  # pathlib also calls the patched function for other folders
         assert Path(path) != folder, f"{path} was read again"
         return scandir(path)
 

@@ -167,7 +167,7 @@ def test_rewriting_the_events_of_a_saved_run_gives_identical_bytes(
     kept = KEPT / f"run-format-{ledgers.FORMAT}"
     raw = (kept / "ledger.jsonl").read_bytes()
     events = [json.loads(line) for line in raw.splitlines()]
-    times = iter([datetime.fromisoformat(event["time"].replace("Z", "+00:00")) for event in events])
+    times = iter([datetime.fromisoformat(event["time"]) for event in events])
     monkeypatch.setattr(ledgers, "datetime", SimpleNamespace(now=lambda zone: next(times)))
     ledger = Ledger(tmp_path)
     for event in events:

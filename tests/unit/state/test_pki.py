@@ -241,9 +241,7 @@ def test_openssl_accepts_the_chain_for_mutual_tls(authority: CertificateAuthorit
         contexts[name] = ssl.create_default_context(purpose, cafile=str(authority.file))
         contexts[name].load_cert_chain(authority.folder / f"{name}.pem", authority.folder / f"{name}.key")
     contexts["server"].verify_mode = ssl.CERT_REQUIRED
-    if hasattr(ssl, "VERIFY_X509_STRICT"):
-        # Strict verification is the default from Python 3.13 on.
-        contexts["client"].verify_flags |= ssl.VERIFY_X509_STRICT
+    assert contexts["client"].verify_flags & ssl.VERIFY_X509_STRICT
     import socket
 
     one, other = socket.socketpair()
