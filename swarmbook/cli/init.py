@@ -3,6 +3,7 @@
 import json
 import sys
 import tempfile
+from dataclasses import asdict
 from pathlib import Path
 
 import click
@@ -14,6 +15,7 @@ from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.cli.common import example, json_option, say
 from swarmbook.model.rundir import home
+lazy from swarmbook.cli.removed_names import find_removed_names
 
 #: The environment variable through which the shell requests completions.
 _COMPLETION_VARIABLE = "_SWARMBOOK_COMPLETE"
@@ -45,7 +47,8 @@ def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: P
 
     Copies the notebooks, sample parameter files and documentation into DIR. Existing files are not overwritten.
 
-    With --upgrade, the previous version of each replaced file is saved in DIR/.swarmbook-backup.
+    With --upgrade, the previous version of each replaced file is saved in DIR/.swarmbook-backup. Each notebook that
+    uses a removed Python name is listed with the replacement.
 
     With --diff, exits with code 1 if the project differs from the installed version.
     """
@@ -115,9 +118,11 @@ def _upgrade(folder: Path, as_json: bool) -> None:
     written, removed, backup = upgrade(folder)
     ignore_keys(folder)
     kept = differences(folder)
+    outdated = find_removed_names(folder)
     if as_json:
         summary = {"folder": str(folder), "written": written, "removed": removed, "backup": backup and str(backup)}
-        say(json.dumps({**summary, "kept": [each.to_json() for each in kept]}))
+        details = {"kept": [each.to_json() for each in kept], "removed_names": [asdict(use) for use in outdated]}
+        say(json.dumps(summary | details))
         return
     for each in kept:
         say(str(each))
@@ -126,6 +131,8 @@ def _upgrade(folder: Path, as_json: bool) -> None:
     )
     if backup:
         say(f"the previous files are saved in {backup}")
+    if outdated:
+        say("\n  ".join(["these notebooks fail until you replace the removed names:", *map(str, outdated)]))
     if kept:
         say(f"not upgraded because of your changes: {', '.join(each.path for each in kept)}")
         say(
