@@ -33,7 +33,6 @@ _SHIPPED_PATTERNS = (
     "docs/*.svg",
     "docs/*.png",
     "docs/ci/*",
-    "docs/decisions/*.md",
     "docs/example/README.md",
     "docs/internals/*.md",
     "docs/internals/decisions/*.md",

@@ -76,9 +76,6 @@ def _convert_markdown(text: str) -> str:
         text += "\n```{toctree}\n:glob:\n:maxdepth: 1\n\n[0-9]*\nreport\n```\n"
     # On GitHub, a link to the example's directory shows the files and the index.
     text = re.sub(r"\]\(((?:docs/)?example)/\)", r"](\1/README.md)", text)
-    # This page only redirects from an old address, so leave it out of the navigation.
-    if text.startswith("# Moved\n"):
-        text = f"---\norphan: true\n---\n{text}"
     return re.sub(r'^<a id="([^"]+)"></a>$', r"(\1)=", text, flags=re.MULTILINE)
 
 

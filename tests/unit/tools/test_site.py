@@ -121,5 +121,5 @@ def test_a_report_may_link_to_a_run_that_is_not_shown(tmp_path: Path) -> None:
 def test_every_page_is_included_in_the_site(root: Path) -> None:
     index = (root / "tools" / "site" / "theme" / "index.md").read_text()
     pages = [*root.glob("docs/*.md"), *root.glob("docs/internals/*.md")]
-    names = [page.relative_to(root).with_suffix("") for page in pages if not page.read_text().startswith("# Moved\n")]
+    names = [page.relative_to(root).with_suffix("") for page in pages]
     assert [name for name in names if f"\n{name}\n" not in index] == []
