@@ -206,11 +206,6 @@ bench: $(DEV) ## run a benchmark (WHAT=build, idle, operate, outage, failover, b
 	@tools/needs.sh $(BENCH_NEEDS)
 	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
 
-# The target names of release 0.1.0.
-bench-%:
-	@$(MAKE) bench WHAT=$*
-first-hour: bench-first_hour ;
-
 .PHONY: drills
 drills: $(DEV) ## inject each fault under load and check every commit; writes docs/failure-behaviour.md (ONLY="kill cut" SEEDS=3)
 	@tools/needs.sh root docker

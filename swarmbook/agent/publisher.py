@@ -136,7 +136,7 @@ class Publisher:
                 "corrections": os.environ.get("GALERA_CORRECTIONS") != "no",
                 "lost_names": self.lost_names.members,
                 "clock": time.time(),
-                # Keep this key: without it, members of release 0.1.0 ignore the response's "forks".
+                # During a rolling upgrade, members of release 0.1.0 ignore "forks" unless this key is present.
                 "view": None,
             }
             return 200, json.dumps(body)

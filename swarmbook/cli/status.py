@@ -214,8 +214,7 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
         return
 
     def describe_ssh(node: Node) -> str:
-        via = "by way of" if as_json else "via"  # the JSON output must keep the wording of earlier releases
-        return f"{node.ssh} {via} {node.jump.ssh}" if node.jump else str(node.ssh)
+        return f"{node.ssh} via {node.jump.ssh}" if node.jump else str(node.ssh)
 
     nodes = select_cluster(cluster).nodes
     ports = sorted({port for node in nodes for port in node.ports})

@@ -263,7 +263,7 @@ def status_table(rows: list[NodeStatus]) -> Table:
 
 
 def name_readers(rows: list[NodeStatus]) -> list[NodeStatus]:
-    """Give each healthy reader the role ``reader``, for people. Scripts rely on the released value ``fenced``."""
+    """Give each healthy reader the role ``reader``, for the table. JSON output reports it as ``fenced``."""
     return [
         replace(row, writer_role="reader") if row.is_reader and row.serves and not row.impairment else row
         for row in rows

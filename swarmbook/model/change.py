@@ -1,6 +1,5 @@
 """A change that a step is about to make."""
 
-import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -261,13 +260,14 @@ class Change(Fields):
         host: A node's name, ``cluster`` for a cluster-wide change, or ``here`` for this computer.
         action: The kind of change.
         things: The values of the action's fields in order, as plans and records store them. They never contain a
-            secret. Too few or too many values cause a DeprecationWarning.
+            secret.
         word: The required confirmation; None if the change neither costs money nor destroys data.
         because: The reason, for display. It is ignored when changes are compared.
         **fields: The action's fields by name, instead of ``things``.
 
     Raises:
-        TypeError: A field is unknown to the action, is missing, or has the wrong type.
+        TypeError: A field is unknown to the action, is missing, or has the wrong type; or ``things`` has too few
+            or too many values.
     """
 
     host: str
@@ -293,10 +293,17 @@ class Change(Fields):
             raise TypeError("pass either things or named fields, not both")
         things = flatten(action._fields, fields) if fields else tuple(things)
         if not fits(action._fields, things):
-            # This is not an error, because released calls and stored plans can have any number of values.
-            message = f"the action {action} has the fields ({', '.join(action.fields)}), but got {things}"
-            warnings.warn(message, DeprecationWarning, stacklevel=2)
+            raise TypeError(f"the action {action} has the fields ({', '.join(action.fields)}), but got {things}")
         vars(self).update(host=host, action=action, things=things, word=word, because=because)
+
+    @classmethod
+    def _from_stored(cls, host: str, action: Action, things: tuple[str, ...], word: Word | None) -> Change:
+        """Create a change from a plan or a ledger, where an action can have any number of values."""
+        if not all(isinstance(thing, str) for thing in things):
+            raise TypeError(f"things must be a tuple of strings: {things!r}")
+        change = cls.__new__(cls)
+        vars(change).update(host=host, action=action, things=things, word=word, because="")
+        return change
 
     def _stored_value(self, name: str) -> str | list[str]:
         values = values_by_field(self.action._fields, self.things)

@@ -12,7 +12,6 @@ from swarmbook.model import states
 from swarmbook.model.change import Action
 from swarmbook.model.ledger import EVENTS
 from swarmbook.model.registry import PHASES
-from swarmbook.model.released_steps import FUNCTION_ALIASES
 
 #: The names of the credentials that can be rotated.
 ROTATION_NAMES: Extension[Iterable[str]] = Extension("swarmbook.model.phases:ROTATIONS")
@@ -40,7 +39,6 @@ def _built_in_names() -> Iterator[str]:
     yield from (code.value for code in Code)
     yield from (action.value for action in Action)
     yield from (word for name, word in vars(states).items() if name.isupper() and isinstance(word, str))
-    yield from FUNCTION_ALIASES
     for phase in PHASES.values():
         yield from (phase.file, phase.file.removesuffix(".ipynb"), phase.name, phase.kind.value)
         for step in phase.steps:

@@ -24,7 +24,6 @@ from swarmbook.model import effects
 from swarmbook.model.file_digests import content_digest
 from swarmbook.model.python_source import parse_python
 from swarmbook.model.registry import PHASES
-from swarmbook.model.released_steps import FUNCTION_ALIASES
 from swarmbook.model.rundir import home
 from swarmbook.model.shipped_commands import shows_user_command
 from swarmbook.model.source_passwords import mask_source
@@ -426,9 +425,9 @@ def _is_one_of(dotted_name: str, functions: Collection[str], roots: Collection[s
 
 
 def _own_steps(path: Path) -> set[str]:
-    """Return the function names under which a built-in notebook of any release calls its steps."""
+    """Return the function names under which a built-in notebook calls its steps."""
     steps = (step for phase in PHASES.values() if phase.file == path.name for step in phase.steps)
-    return {*FUNCTION_ALIASES, *(step.function.rpartition(".")[2] for step in steps)}
+    return {step.function.rpartition(".")[2] for step in steps}
 
 
 def _known_calls(path: Path, trees: Sequence[ast.Module]) -> dict[str, bool]:

@@ -347,7 +347,7 @@ def change_from_json(data: Mapping[str, Any]) -> Change:
         KeyError, TypeError, ValueError: The data is invalid, or its action is unknown to this version.
     """
     word = Word(data["word"]) if data.get("word") else None
-    return Change(str(data["host"]), Action(data["action"]), tuple(data["things"]), word)
+    return Change._from_stored(str(data["host"]), Action(data["action"]), tuple(data["things"]), word)
 
 
 def read_plan(path: Path) -> Plan:

@@ -62,23 +62,3 @@ PLAN_TITLES_BY_ID = {
     "follow": "replication",
     "take over": "promotion",
 }
-
-#: The names under which notebooks from earlier releases call steps. Like the current names, they are never masked.
-FUNCTION_ALIASES = (
-    "anchor",
-    "build",
-    "configure",
-    "create",
-    "from_containers",
-    "from_outside",
-    "lay_out",
-    "left",
-    "nodes_table",
-    "of_members",
-    "prove",
-    "reach",
-    "renew",
-    "replication",
-    "state",
-    "system",
-)

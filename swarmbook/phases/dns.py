@@ -10,7 +10,7 @@ from swarmbook.components.swarm import stack
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.ssh.commands import main_command, sh
 
-__all__ = ["check_dns", "from_containers", "servers_found"]
+__all__ = ["check_dns", "servers_found"]
 
 _LOOKUP_SCRIPT = sh(
     'getent ahostsv4 consul.service.consul | cut -d" " -f1 | sort -u | xargs; '
@@ -72,7 +72,3 @@ def _query_in_containers(book: Book) -> dict[str, list[str]]:
     )
     shown = main_command(command, has_safe_output=True, is_emphasized=True)
     return book.fleet.each(lambda host: host.run(shown, check=False).stdout.splitlines())
-
-
-# An alias for notebooks from earlier releases.
-from_containers = check_dns

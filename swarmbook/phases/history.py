@@ -1,7 +1,4 @@
-"""Phase 08: draw the timeline of the recorded runs.
-
-Released notebooks import this module as ``history``, so it keeps that name.
-"""
+"""Phase 08: draw the timeline of the recorded runs."""
 
 from collections.abc import Sequence
 from pathlib import Path

@@ -30,7 +30,7 @@ from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, name, number
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, alternative_names, expiry_of
 
-__all__ = ["renew", "renew_certificates"]
+__all__ = ["renew_certificates"]
 
 #: A certificate that expires within this time counts as expired. ``galera-certificates`` uses the same margin.
 EXPIRY_MARGIN = timedelta(hours=1)
@@ -281,7 +281,3 @@ def _wait_until_healthy(book: Book, services: Mapping[str, Sequence[str]], timeo
         next=f"swarmbook ssh {next(iter(services))} docker ps -a",
         first_s=0.2,
     )
-
-
-# An alias for notebooks from earlier releases.
-renew = renew_certificates

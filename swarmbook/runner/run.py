@@ -379,8 +379,8 @@ def _injected_parameters(chapter: NotebookJob, cluster: str) -> dict[str, Any]:
     stored = chapter.parameters
     own = chapter.own
     if own is None:
-        # Inject the parameters that the notebook declares, plus those of its phase. A notebook from an earlier release
-        # does not declare the parameters that its phase has gained since.
+        # Inject the parameters that the notebook declares, plus those of its phase. An edited copy of the notebook
+        # may not declare them all, and would otherwise run with their defaults.
         known = {*parameter_names(read_notebook(chapter.path), chapter.path), *phase_params(chapter.number)}
         context = {RUN_VARIABLE: {"checks_only": True}} if chapter.checks_only else {}
         return {key: to_injectable(value) for key, value in stored.items() if key in known} | context

@@ -2,19 +2,29 @@
 
 import shutil
 import subprocess
+from contextlib import contextmanager
 
 from .conftest import ROOT, program
 
 
 class Release:
-    """The source of a released commit. The lab gets the release's notebooks, as a user's project would have them."""
+    """The source of a released commit."""
 
     def __init__(self, commit, lab, folder):
         self.lab, self.source = lab, folder
         archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "-x"], cwd=folder, input=archive.stdout, check=True)
-        shutil.copytree(folder / "notebooks", lab.home / "notebooks", dirs_exist_ok=True)
+
+    @contextmanager
+    def notebooks(self):
+        """Give the lab the release's notebooks. Afterwards, replace them as `swarmbook init --upgrade` does."""
+        shutil.copytree(self.source / "notebooks", self.lab.home / "notebooks", dirs_exist_ok=True)
+        try:
+            yield
+        finally:
+            shutil.copytree(ROOT / "notebooks", self.lab.home / "notebooks", dirs_exist_ok=True)
 
     def swarmbook(self, verb, *arguments):
         command = [*program("swarmbook"), verb, self.lab.file(), *arguments]
-        return self.lab.call(command, env={"PYTHONPATH": str(self.source)}).expect(0)
+        with self.notebooks():
+            return self.lab.call(command, env={"PYTHONPATH": str(self.source)}).expect(0)

@@ -44,7 +44,9 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[uml.Machine]:
 
 def lay_out(machine: uml.Machine, home: Path, layout: str = "auto", disk: str = B, **more: object) -> StepResult:
     more |= {"storage_driver": "devicemapper"} if layout == "lvm-thin" else {}
-    return storage.lay_out(uml.open_book("02", machine, home, {"storage_layout": layout, "docker_disk": disk, **more}))
+    return storage.prepare_disks(
+        uml.open_book("02", machine, home, {"storage_layout": layout, "docker_disk": disk, **more})
+    )
 
 
 def changes_of(result: StepResult) -> list[str]:
@@ -93,7 +95,7 @@ def test_the_esp_probe_detects_a_kernel_that_can_encrypt_an_overlay(machine: uml
 @pytest.mark.long
 def test_the_probe_finds_the_packages_and_kernel_features(machine: uml.Machine, tmp_path: Path) -> None:
     machine.sh("dpkg-query -W ca-certificates >/dev/null 2>&1 || true")
-    actual = software.system.observe(uml.open_book("02", machine, tmp_path, {"docker_disk": B}))["sw1"]
+    actual = software.install_packages.observe(uml.open_book("02", machine, tmp_path, {"docker_disk": B}))["sw1"]
     assert actual.release["ID"] == "debian"
     assert {"fdisk", "lvm2", "btrfs-progs", "xfsprogs"} <= set(actual.installed)
     assert set(actual.disk.kernel or ()) == {"btrfs", "xfs", "dm", "thin"}
@@ -111,7 +113,7 @@ def test_automatic_disk_selection_picks_the_only_empty_disk(machine: uml.Machine
         lay_out(machine, tmp_path, disk="/dev/ubda", wipe_disks=["sw1"], confirm="DESTROY")
     machine.sh(f"mkfs.ext4 -q -L photos {C}")
     book = uml.open_book("02", machine, tmp_path, {})
-    assert {name: disk.device for name, disk in storage.lay_out.observe(book).items()} == {"sw1": B}, (
+    assert {name: disk.device for name, disk in storage.prepare_disks.observe(book).items()} == {"sw1": B}, (
         "the only empty disk must be selected"
     )
 

@@ -4,7 +4,6 @@ import contextlib
 import gzip
 import itertools
 import shlex
-import shutil
 import signal
 import subprocess
 import threading
@@ -377,12 +376,10 @@ def test_a_migration_of_release_0_3_0_is_finished_despite_a_killed_cutover(lab, 
     with sources.mariadb("11.8", address, tmp_path / "source", *LOGGING, "--gtid-domain-id=4") as source:
         prepared(source)
         release = Release("1ee201f", lab, tmp_path)
-        try:
+        with release.notebooks():
             migrate(lab, source, "replicate", env={**ENVIRONMENT, "PYTHONPATH": str(release.source)}).expect(0)
             killed = killed_after("read_only = ON", package=release.source)
             assert migrate(lab, source, "cutover", "--yes", env=killed).code != 0
-        finally:
-            shutil.copytree(ROOT / "notebooks", lab.home / "notebooks", dirs_exist_ok=True)
         assert source.root("SELECT @@read_only, @@event_scheduler") == [(1, "OFF")]
         migrate(lab, source, "cutover", "--yes").refused(3, "SET GLOBAL event_scheduler = ON")
         source.root("SET GLOBAL read_only = OFF, event_scheduler = ON")

@@ -46,7 +46,7 @@ def test_members_that_still_run_the_released_image_are_verified_and_recovered(re
     assert rows(lab) == {"1,2,3"}
 
 
-def test_the_released_notebooks_upgrade_the_members_in_place(released):
+def test_a_run_upgrades_the_members_in_place(released):
     lab, _ = released
     before = cluster_uuid(lab, "r1")
     lab.book("run").expect(0)

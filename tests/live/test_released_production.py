@@ -52,7 +52,7 @@ def member_image(lab, node):
     return lab.machine(node).sh(f"docker ps --filter name=galera_{node} --format '{{{{.Image}}}}'")
 
 
-def test_the_released_notebooks_upgrade_the_cluster_without_losing_a_commit(released):
+def test_a_run_upgrades_the_cluster_without_losing_a_commit(released):
     lab = released.lab
     images = {node: member_image(lab, node) for node in NODES}
     account = as_root(lab, "u2", "SHOW GRANTS FOR report")

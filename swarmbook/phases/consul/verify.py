@@ -110,7 +110,3 @@ def _describe_member(member: Mapping[str, Any] | None) -> str:
         return "not a Consul member"
     role = {"consul": "server", "node": "client"}.get(member["Tags"].get("role", ""), "?")
     return f"{'alive' if member['Status'] == 1 else 'not alive'} {role}"
-
-
-# An alias for notebooks from earlier releases.
-prove = check_agents

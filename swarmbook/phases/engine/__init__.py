@@ -1,5 +1,5 @@
 """Phase 03: configure each node's Docker Engine."""
 
-from swarmbook.phases.engine.step import configure, configure_engines
+from swarmbook.phases.engine.step import configure_engines
 
-__all__ = ["configure", "configure_engines"]
+__all__ = ["configure_engines"]

@@ -372,7 +372,3 @@ _ACTION_HANDLERS: Mapping[Action, Callable[[Book, Host, DesiredEngines, EngineSt
     Action.RESTART: _defer_restart,
     Action.UNLOCK: _unlock_swarm,
 }
-
-
-# An alias for notebooks from earlier releases.
-configure = configure_engines

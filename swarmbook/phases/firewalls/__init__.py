@@ -1,5 +1,5 @@
 """Phases 03 and 05: install and verify each node's firewall."""
 
-from swarmbook.phases.firewalls.step import build, check_firewall, configure_firewall, from_outside
+from swarmbook.phases.firewalls.step import check_firewall, configure_firewall
 
-__all__ = ["build", "check_firewall", "configure_firewall", "from_outside"]
+__all__ = ["check_firewall", "configure_firewall"]

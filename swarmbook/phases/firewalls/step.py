@@ -250,8 +250,3 @@ def check_firewall(book: Book) -> CheckTable:
     firewalls = book.fleet.each(lambda host: host.ask(FIREWALL)) if book.params.walled() else {}
     rows = [firewall_check(host, firewall) for host, firewall in firewalls.items()]
     return CheckTable([*rows, *public_port_checks(book, before_wall=False)])
-
-
-# Aliases for notebooks from earlier releases.
-build = configure_firewall
-from_outside = check_firewall

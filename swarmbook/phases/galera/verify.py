@@ -361,8 +361,3 @@ def check_replication(book: Book) -> CheckTable:
             return CheckTable(rows)
         finally:
             first.execute(f"DROP DATABASE IF EXISTS {VERIFY_SCHEMA}")
-
-
-# Aliases for notebooks from earlier releases.
-state = check_members
-replication = check_replication

@@ -69,7 +69,6 @@ def save_progress(target: Target, progress: MigrationProgress) -> MigrationProgr
     """Write the source's own entry and that of the latest migration, and return ``progress``."""
     source_id = f"{_JOURNAL_ID} {hashlib.sha256(progress.source.encode()).hexdigest()}"
     entry = asdict(progress)
-    # Earlier releases read and write this key.
     entry["compared"] = entry.pop("equal_table_count")
     target.write_journal_entry(source_id, **entry)
     target.write_journal_entry(_JOURNAL_ID, **entry)

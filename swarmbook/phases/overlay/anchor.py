@@ -132,7 +132,3 @@ class DeployAnchor(Step[AnchorState, DesiredAnchor]):
 
 
 anchor_overlay = DeployAnchor()
-
-
-# An alias for notebooks from earlier releases.
-anchor = anchor_overlay

@@ -274,7 +274,3 @@ def desired_network(params: Params, observed: OverlayState) -> Network:
 
 
 create_overlay = CreateOverlay()
-
-
-# An alias for notebooks from earlier releases.
-create = create_overlay

@@ -123,7 +123,3 @@ def _ping_until_decided(
 
 def _describe_ping(passes: bool) -> str:
     return "delivered" if passes else "dropped"
-
-
-# An alias for notebooks from earlier releases.
-reach = check_overlay

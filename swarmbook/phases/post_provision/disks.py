@@ -410,7 +410,3 @@ def _require_wipe_allowed(params: Params, name: str, disk: Disk) -> None:
         next=f"inspect the disk: swarmbook ssh {name} lsblk -f; to erase it, set wipe_disks: [{name}] in the parameters",
         code=Code.DISK_NOT_EMPTY,
     )
-
-
-# An alias for notebooks from earlier releases.
-lay_out = prepare_disks

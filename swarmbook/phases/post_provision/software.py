@@ -247,7 +247,3 @@ def command_for(family: Family, change: Change) -> Script:
 
 
 install_packages = InstallSoftware()
-
-
-# An alias for notebooks from earlier releases.
-system = install_packages

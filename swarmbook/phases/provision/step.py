@@ -306,8 +306,8 @@ def _provision(book: Book, provider: Provider, changes: list[Change]) -> None:
 
 def _require_usable_machines(book: Book, provider: Provider) -> None:
     """Refuse to order machines that have no supported Docker package, or whose images fail to build or to self-test."""
-    # A provider that was written for version 0.1.0 lacks both methods.
-    system, architecture = (getattr(provider, method, str)() for method in ("system", "architecture"))
+    system = provider.system()
+    architecture = provider.architecture()
     if book.params.docker_source == "system" and lacks_engine_package(guess_release(system)):
         raise UsageError(
             f"{system} has no package of Docker {OLDEST_ENGINE} or later; nothing was ordered",

@@ -241,7 +241,7 @@ def _bootstrap(book: Book, wanted: Verdict, seen: Outage) -> None:
                 next="swarmbook recover PARAMS",
                 code=Code.RECOVERY_UNDECIDED,
             )
-        # Write the position on the first line, because release 0.1.0 reads only that line.
+        # The member may run the image of release 0.1.0, which reads only the first line.
         order = sh(
             "cd @{folder} && { echo @{position} $(($(date +%s) + @{limit})); echo @{history}; } > recover.new "
             "&& sync recover.new && mv -T recover.new recover",

@@ -101,7 +101,3 @@ def check_nodes(book: Book) -> CheckTable:
     show_picture(topology(cards, "The swarm"), "the swarm: the table below")
     rows.append(Check("cluster", "engine versions", wanted="one", seen=", ".join(engines), ok=len(engines) == 1))
     return CheckTable(rows)
-
-
-# An alias for notebooks from earlier releases.
-nodes_table = check_nodes

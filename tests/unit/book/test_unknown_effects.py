@@ -133,7 +133,7 @@ def test_no_shipped_notebook_has_a_cell_with_unknown_effects(root):
     assert [cell for phase in PHASES.values() for cell in added_cells(root / "notebooks" / phase.file)] == []
 
 
-@pytest.fixture(params=["2463755", "edee5f5", "1ee201f", "21342cd", "f84af49e"])
+@pytest.fixture(params=["f84af49e", "a168ddad"])
 def released_notebooks(request, root, tmp_path):
     archive = subprocess.run(["git", "archive", request.param, "notebooks"], cwd=root, capture_output=True)
     if archive.returncode:

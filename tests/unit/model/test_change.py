@@ -3,7 +3,6 @@
 import ast
 import importlib
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -58,21 +57,19 @@ def test_invalid_named_fields_are_refused(action: Action, arguments: dict[str, A
 
 
 @pytest.mark.parametrize("things", [(), ("/dev/b", "/data", "surplus")])
-def test_positional_values_that_do_not_fit_the_action_are_kept_with_a_warning(things: tuple[str, ...]) -> None:
-    with pytest.warns(DeprecationWarning) as caught:
-        change = Change("sw1", Action.MOUNT, things, Word.DESTROY, "a reason")
-    assert (change.things, change.word, change.because) == (things, Word.DESTROY, "a reason")
-    assert caught[0].filename == __file__
+def test_positional_values_that_do_not_fit_the_action_are_refused(things: tuple[str, ...]) -> None:
+    with pytest.raises(TypeError, match="the action mount has the fields"):
+        Change("sw1", Action.MOUNT, things)
 
 
-@pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_a_stored_change_that_does_not_fit_its_action_is_read_and_compared_in_full(tmp_path: Path) -> None:
-    change = change_from_json({"host": "sw1", "action": "restart", "things": ["nginx", "php"], "word": "DESTROY"})
+    stored = {"host": "sw1", "action": "restart", "things": ["nginx", "php"], "word": "DESTROY"}
+    change = change_from_json(stored)
     plan = Plan("lab", {}, {}, (PlannedStep("40", "mine", (change,)),))
     plan.save(tmp_path / "plan.json")
     assert read_plan(tmp_path / "plan.json") == plan
     assert change.is_part_of(change)
-    assert not replace(change, things=("nginx", "mysql")).is_part_of(change)
+    assert not change_from_json(stored | {"things": ["nginx", "mysql"]}).is_part_of(change)
 
 
 @pytest.mark.parametrize(
@@ -130,6 +127,6 @@ def test_every_built_in_change_passes_its_actions_fields_by_keyword() -> None:
         for action in possible_actions(file, call.args[1]):
             try:
                 Change("sw1", action, **{name: sample_value(name) for name in names})
-            except (TypeError, DeprecationWarning) as error:
+            except TypeError as error:
                 failures.append(f"{where}: {error}")
     assert not failures

@@ -21,8 +21,8 @@ from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult
 from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
-from swarmbook.phases.engine.step import configure
-from swarmbook.phases.post_provision.software import System, _package_versions_probe, desired_software, system
+from swarmbook.phases.engine.step import configure_engines
+from swarmbook.phases.post_provision.software import System, _package_versions_probe, desired_software, install_packages
 from swarmbook.record import envelope
 from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.reader import read_record
@@ -94,7 +94,7 @@ def test_packages_are_recorded_with_their_versions() -> None:
     seen = {"sw1": System({"ID": "debian", "VERSION_ID": "13"})}
     answer = [("htop", "3.4.1-5"), ("lvm2", "2.03.31-2")]
     book: Any = SimpleNamespace(fleet=Fleet(sw1=Host("sw1", answer)), params=params)
-    uris = [material.uri for material in system.materials(book, desired_software(params, seen), seen)]
+    uris = [material.uri for material in install_packages.materials(book, desired_software(params, seen), seen)]
     assert uris == ["pkg:generic/debian@13", "pkg:deb/debian/htop@3.4.1-5", "pkg:deb/debian/lvm2@2.03.31-2"]
     (asked,) = book.fleet["sw1"].asked
     assert "dpkg-query" in asked and "htop" in asked
@@ -113,7 +113,7 @@ def test_the_version_probe_works_with_the_local_dpkg() -> None:
 
 def test_an_engine_is_recorded_with_its_version() -> None:
     seen: Any = {"sw1": SimpleNamespace(version="26.1.5+dfsg1")}
-    assert [m.uri for m in configure.materials(None, None, seen)] == [  # type: ignore[arg-type]
+    assert [m.uri for m in configure_engines.materials(None, None, seen)] == [  # type: ignore[arg-type]
         "pkg:generic/docker@26.1.5%2Bdfsg1"
     ]
 

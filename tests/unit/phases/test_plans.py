@@ -150,7 +150,7 @@ def disk(raw: Mapping[str, Any]) -> Disk:
 def test_storage_plans_match_their_cases(file: Path) -> None:
     def prepare(params: Params, case: Any) -> Plan:
         state_by_node = {name: disk(raw) for name, raw in case["observed"].items()}
-        return lambda: disks.lay_out.plan(disks.desired_disks(params, state_by_node), state_by_node)
+        return lambda: disks.prepare_disks.plan(disks.desired_disks(params, state_by_node), state_by_node)
 
     check(file, "02", prepare)
 
@@ -168,7 +168,7 @@ def test_package_plans_match_their_cases(file: Path) -> None:
             )
             for name, raw in case["observed"].items()
         }
-        return lambda: software.system.plan(software.desired_software(params, systems), systems)
+        return lambda: software.install_packages.plan(software.desired_software(params, systems), systems)
 
     check(file, "02", prepare)
 
@@ -240,11 +240,11 @@ def test_engine_plans_match_their_cases(
 
         def plan() -> list[Change]:
             targets = {
-                name: engine.configure._desired_engine(params, machine, state_by_node[name], leaf)
+                name: engine.configure_engines._desired_engine(params, machine, state_by_node[name], leaf)
                 for name, (machine, leaf) in leaves.items()
             }
             desired = engine.DesiredEngines(params, ca.certificate, ca.bundle, targets)
-            return engine.configure.plan(desired, state_by_node)
+            return engine.configure_engines.plan(desired, state_by_node)
 
         return plan
 
@@ -352,7 +352,7 @@ def test_overlay_plans_match_their_cases(file: Path) -> None:
         network = overlay.Network(params.overlay_network, **observed.pop("network")) if "network" in observed else None
         routes = {name: Networks(remote=tuple(found)) for name, found in observed.pop("routes").items()}
         state = overlay.OverlayState(routes, **observed, network=network)
-        return lambda: overlay.create.plan(overlay.desired_network(params, state), state)
+        return lambda: overlay.create_overlay.plan(overlay.desired_network(params, state), state)
 
     check(file, "06", prepare)
 
@@ -381,7 +381,7 @@ def test_firewall_plans_match_their_cases(file: Path, node: MakeNode) -> None:
             state_by_node[name] = FirewallState(
                 **{key: tuple(value) if isinstance(value, list) else value for key, value in state.items()}
             )
-        return partial(firewalls.build.plan, desired, state_by_node)
+        return partial(firewalls.configure_firewall.plan, desired, state_by_node)
 
     check(file, "03", prepare)
 

@@ -11,7 +11,7 @@ import pytest
 from swarmbook.agent.certificates import EXPIRING_S
 from swarmbook.book.book import Book
 from swarmbook.phases import renewal
-from swarmbook.phases.renewal import EXPIRY_MARGIN, CertificateHolder, renew
+from swarmbook.phases.renewal import EXPIRY_MARGIN, CertificateHolder, renew_certificates
 from swarmbook.ssh.probe import Refused
 from swarmbook.state.pki import KeyUsage, Purpose, expiry_of
 
@@ -37,8 +37,8 @@ def book(open_book: Callable[..., Book]) -> Book:
 def test_each_service_with_an_expired_certificate_gets_its_own_new_one(book: Book) -> None:
     expired, valid = NOW - timedelta(minutes=5), NOW + timedelta(days=300)
     seen = {"sw1": {AGENT: expired, MEMBER: expired}, "sw2": {AGENT: valid, MEMBER: valid}}
-    wanted = renew.want(book, seen)
-    assert [(c.host, c.things) for c in renew.plan(wanted, seen)] == [
+    wanted = renew_certificates.want(book, seen)
+    assert [(c.host, c.things) for c in renew_certificates.plan(wanted, seen)] == [
         ("sw1", ("consul agent",)),
         ("sw1", ("galera-sw1",)),
     ]
@@ -53,16 +53,16 @@ def test_each_service_with_an_expired_certificate_gets_its_own_new_one(book: Boo
 
 def test_valid_certificates_are_not_renewed(book: Book) -> None:
     seen = {"sw1": {AGENT: NOW + timedelta(days=300)}, "sw2": {}}
-    wanted = renew.want(book, seen)
-    assert renew.plan(wanted, seen) == []
-    assert all(check.ok for check in renew.verify(wanted, seen))
+    wanted = renew_certificates.want(book, seen)
+    assert renew_certificates.plan(wanted, seen) == []
+    assert all(check.ok for check in renew_certificates.verify(wanted, seen))
 
 
 @pytest.mark.parametrize("cluster", ["galera-b", "other"])
 def test_a_node_cannot_obtain_another_nodes_certificate(book: Book, cluster: str) -> None:
     """Member names can collide: database ``galera-b`` on node ``sw4``, and database ``galera`` on node ``b-sw4``."""
     spoofed = CertificateHolder(f"/var/lib/docker/volumes/{cluster}-data/_data", cluster)
-    assert renew.want(book, {"sw4": {spoofed: NOW - timedelta(days=1)}}).files == {"sw4": {}}
+    assert renew_certificates.want(book, {"sw4": {spoofed: NOW - timedelta(days=1)}}).files == {"sw4": {}}
 
 
 def _answer(agent: bytes = b"", members: str = "") -> str:

@@ -10,7 +10,7 @@ from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.params import Params
-from swarmbook.phases.post_provision.disks import DISK_COMMANDS, DesiredDisk, desired_disks, lay_out
+from swarmbook.phases.post_provision.disks import DISK_COMMANDS, DesiredDisk, desired_disks, prepare_disks
 from swarmbook.phases.post_provision.software import command_for
 from tests.unit.doubles import Fleet, Host
 
@@ -72,7 +72,7 @@ def test_apply_runs_only_the_planned_changes_on_the_planned_hosts() -> None:
     )  # fmt: skip
     disks = {"sw1": foreign, "sw2": prepared}
     targets = desired_disks(params, disks)
-    changes = lay_out.plan(targets, disks)
+    changes = prepare_disks.plan(targets, disks)
     assert [(c.host, c.action, c.word) for c in changes] == [
         ("sw1", Action.WIPE_DISK, Word.DESTROY),
         ("sw1", Action.LAY_OUT, None),
@@ -80,13 +80,13 @@ def test_apply_runs_only_the_planned_changes_on_the_planned_hosts() -> None:
     ]
     fleet = Fleet({name: Host(name) for name in disks})
     book: Any = SimpleNamespace(fleet=fleet, params=params)
-    lay_out.apply(book, targets, disks, changes)
+    prepare_disks.apply(book, targets, disks, changes)
     assert fleet["sw2"].ran == []
     assert ["wipefs" in fleet["sw1"].ran[0], "sfdisk" in fleet["sw1"].ran[1], "mkfs.btrfs" in fleet["sw1"].ran[2]] == [
         True
     ] * 3
     with pytest.raises(AssertionError, match=r"remove-data$"):
-        lay_out.apply(book, targets, disks, [Change("sw2", Action.REMOVE_DATA, ("/",))])
+        prepare_disks.apply(book, targets, disks, [Change("sw2", Action.REMOVE_DATA, ("/",))])
     assert fleet["sw2"].ran == []
 
 

@@ -16,7 +16,7 @@ from swarmbook.model.health import Role, SwarmState
 from swarmbook.params import Params
 from swarmbook.phases.scale import step as shrinking
 from swarmbook.phases.scale.observe import Topology
-from swarmbook.phases.swarm import nodes_table
+from swarmbook.phases.swarm import check_nodes
 from swarmbook.phases.swarm.step import form
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
@@ -38,7 +38,7 @@ def book(third: LocalSwarmState, *before: Any) -> Any:
 
 
 def test_verification_names_a_stopped_engine_and_the_remedy() -> None:
-    table = nodes_table.work(book(without_engine("stopped"), ACTIVE_MANAGER))
+    table = check_nodes.work(book(without_engine("stopped"), ACTIVE_MANAGER))
     (failed,) = table.failed  # type: ignore[union-attr]
     assert (failed.host, failed.name, failed.wanted, failed.seen) == ("sw3", "engine", "running", "stopped")
     with pytest.raises(CheckFailed) as caught:

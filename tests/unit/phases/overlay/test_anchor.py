@@ -8,7 +8,7 @@ import pytest
 
 from swarmbook.model.change import Action
 from swarmbook.params import Params
-from swarmbook.phases.overlay.anchor import AnchorState, anchor, desired_anchor
+from swarmbook.phases.overlay.anchor import AnchorState, anchor_overlay, desired_anchor
 
 NODES = ["sw1", "sw2"]
 DESIRED = desired_anchor(Params(nodes=NODES, swarm_managers=1), "lab", "swarmbook/consul:1")
@@ -27,10 +27,10 @@ DEPLOYED = AnchorState(DESIRED.spec, frozenset(NODES))
 def test_the_plan_labels_unlabelled_nodes_and_deploys_the_anchor_if_needed(
     observed: AnchorState, labelled: list[str], deployed: bool
 ) -> None:
-    changes = anchor.plan(DESIRED, observed)
+    changes = anchor_overlay.plan(DESIRED, observed)
     assert [change.host for change in changes if change.action is Action.LABEL] == labelled
     assert any(change.action is Action.DEPLOY for change in changes) is deployed
-    assert all(check.ok for check in anchor.verify(DESIRED, observed)) is not bool(changes)
+    assert all(check.ok for check in anchor_overlay.verify(DESIRED, observed)) is not bool(changes)
 
 
 @pytest.mark.needs("pkill")
