@@ -4,6 +4,9 @@ Inserts lose their foreign key checks. If a foreign key has lost the index in it
 the key depends on the order in which a server has opened the tables. Updates and deletes keep their checks, because the
 log does not hold the rows that they change through cascades.
 
+Every statement keeps its unique checks. InnoDB would otherwise load an empty table in bulk, and a later event of that
+statement could not find the new rows.
+
 Statements that name no invoker run as root. Before release 0.5.0, only the writer's log named that account.
 
 A schema change is put between the events that apply its settings.
@@ -39,7 +42,7 @@ _NO_FOREIGN_KEY_CHECKS = 2
 #: Together with the previous flag, this flag would select InnoDB's bulk insert.
 _NO_UNIQUE_CHECKS = 4
 _CHECKSUM_SIZE = 4
-#: A longer statement is passed on unchanged.
+#: A longer statement keeps its foreign key checks.
 MAX_STATEMENT_BYTES = 1 << 24
 
 
@@ -49,9 +52,8 @@ def _update_checksum(events: bytearray, start: int) -> None:
     struct.pack_into("<I", events, end, zlib.crc32(events[start:end]))
 
 
-def _turn_checks_off(events: bytearray, start: int, *, has_checksum: bool) -> None:
-    flags = events[start + _FLAGS_OFFSET]
-    events[start + _FLAGS_OFFSET] = flags & ~_NO_UNIQUE_CHECKS | _NO_FOREIGN_KEY_CHECKS
+def _set_flags(events: bytearray, start: int, flags: int, *, has_checksum: bool) -> None:
+    events[start + _FLAGS_OFFSET] = flags
     if has_checksum:
         _update_checksum(events, start)
 
@@ -97,13 +99,17 @@ def adapt_for_replay(chunks: Iterable[bytes]) -> Iterator[bytes]:
                     end += len(before) + len(after)
                     gtid = None
             elif kind in _ROW_KINDS:
+                flags = events[position + _FLAGS_OFFSET]
                 if not is_within_statement:
                     first_insert = position
+                    if flags & _NO_UNIQUE_CHECKS:
+                        _set_flags(events, position, flags & ~_NO_UNIQUE_CHECKS, has_checksum=has_checksum)
                 if first_insert is not None and (kind not in _INSERT_KINDS or end - first_insert > MAX_STATEMENT_BYTES):
                     first_insert = None
-                is_within_statement = not events[position + _FLAGS_OFFSET] & _ENDS_STATEMENT
+                is_within_statement = not flags & _ENDS_STATEMENT
                 if not is_within_statement and first_insert is not None:
-                    _turn_checks_off(events, first_insert, has_checksum=has_checksum)
+                    unchecked = events[first_insert + _FLAGS_OFFSET] | _NO_FOREIGN_KEY_CHECKS
+                    _set_flags(events, first_insert, unchecked, has_checksum=has_checksum)
                     first_insert = None
             position = end
         finished = min(start for start in (first_insert, gtid, position) if start is not None)

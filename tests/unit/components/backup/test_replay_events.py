@@ -77,6 +77,23 @@ def test_a_statement_runs_as_its_invoker_or_else_as_root(log, tmp_path):
     assert admins == ["named", "owner", "unnamed", "root"]
 
 
+def test_a_statement_without_checks_can_update_its_own_rows_in_an_empty_table(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("logs")
+    with standalone_server(f"--log-bin={folder}/log", "--binlog-format=ROW", "--server-id=7") as source:
+        gtid = source.client(
+            "CREATE DATABASE app; CREATE TABLE app.t (id INT PRIMARY KEY, n INT);"
+            "SET unique_checks = 0, foreign_key_checks = 0;"
+            "INSERT INTO app.t VALUES (1, 1), (1, 1) ON DUPLICATE KEY UPDATE n = 7;"
+            "SELECT @@gtid_binlog_pos; FLUSH BINARY LOGS"
+        )
+    events = (folder / "log.000001").read_bytes().removeprefix(MAGIC)
+    query = "SELECT n FROM app.t"
+    report, _ = replayed(tmp_path_factory.mktemp("plain"), events, gtid, query)
+    assert "Last_SQL_Errno: 1032" in report
+    _, values = replayed(tmp_path_factory.mktemp("changed"), b"".join(adapt_for_replay([events])), gtid, query)
+    assert values == ["7"]
+
+
 def test_an_insert_over_the_limit_keeps_its_checks(log, tmp_path, monkeypatch):
     events, gtid = log
     monkeypatch.setattr(replay_events, "MAX_STATEMENT_BYTES", 0)
