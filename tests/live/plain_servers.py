@@ -44,8 +44,10 @@ _SST_SCRIPT = f"""#!/bin/bash
 if [[ $* =~ --gtid\\ ([^ ]+) ]]; then
     # The donor sends credentials. The transfer fails if the script exits before they are written.
     cat > /dev/null
-    echo "${{BASH_REMATCH[1]}} 0" > {_DATA}/position
-    echo "done ${{BASH_REMATCH[1]}}"
+    position=${{BASH_REMATCH[1]}}
+    [[ $* =~ --gtid-domain-id\\ ([0-9]+) ]]
+    echo "$position ${{BASH_REMATCH[1]}}" > {_DATA}/position
+    echo "done $position"
 else
     echo 'ready nowhere'
     cat {_DATA}/position
@@ -68,6 +70,11 @@ _OBJECT_GRANTS = (
 )
 
 
+def port_of(number: int) -> int:
+    """Return a server's port inside the container."""
+    return 3300 + number
+
+
 class Servers:
     """The servers of one container. :meth:`running` starts a new group of them."""
 
@@ -75,7 +82,8 @@ class Servers:
         self._container = container
         self._shared = shared
         self._galera_options = _GALERA_OPTIONS + (_CORRECTED_OPTIONS if corrections else _STOCK_OPTIONS)
-        self._options: Sequence[str] = ()
+        #: Each server's options, and the first node of its cluster.
+        self._servers: dict[int, tuple[Sequence[str], int | None]] = {}
 
     def prepare(self) -> None:
         """Create the data folder that every server copies. It has the empty database ``test``."""
@@ -91,16 +99,47 @@ class Servers:
     @contextlib.contextmanager
     def running(self, nodes: int, options: Sequence[str] = (), *, standalone: bool = False) -> Iterator[None]:
         """Run a new cluster, and optionally a standalone server. All of them get the same options."""
-        self._options = options
         numbers = range(STANDALONE if standalone else 1, nodes + 1)
         self._sh(f"rm -rf {_SHARED}/*; cd {_DATA}; rm -rf servers uncompared; mkdir servers uncompared")
         try:
             for number in numbers:
-                self._sh(f"cp -a {_DATA}/empty {_DATA}/servers/{number}")
-                self._start(number)
+                self.add(number, options, first_node=None if number == STANDALONE else 1)
             yield
         finally:
             self._kill_all()
+
+    def add(self, number: int, options: Sequence[str], *, first_node: int | None = None) -> None:
+        """Start one more server, with empty data, while a group is :meth:`running`.
+
+        Args:
+            first_node: The node that bootstraps the server's cluster, or None for a server without Galera.
+        """
+        self._servers[number] = options, first_node
+        self._sh(f"cp -a {_DATA}/empty {_DATA}/servers/{number}")
+        self._start(number)
+
+    def add_pair(self, first: int, first_options: Sequence[str], second_options: Sequence[str]) -> None:
+        """Start a cluster of two more nodes. The second gets the first's data, which holds the server ID for its GTIDs."""
+        self.add(first, first_options, first_node=first)
+        self._stop(first)
+        self._sh(f"cp -a {_DATA}/servers/{first} {_DATA}/servers/{first + 1}")
+        self._servers[first + 1] = second_options, first
+        self._start(first)
+        self._start(first + 1)
+
+    def shared_folder(self, name: str) -> tuple[Path, str]:
+        """Create a folder, and return its path here and in the container."""
+        (self._shared / name).mkdir()
+        return self._shared / name, f"{_SHARED}/{name}"
+
+    def socket(self, number: int) -> str:
+        """Return the path of a server's socket in the container."""
+        return f"{_SHARED}/{number}.socket"
+
+    @property
+    def exec_prefix(self) -> list[str]:
+        """The command that runs a program in the container."""
+        return ["docker", "exec", "-i", self._container.id]
 
     def restart(self, number: int) -> None:
         """Restart a node other than the first."""
@@ -170,23 +209,24 @@ class Servers:
 
     def _start(self, number: int) -> None:
         files = f"{_SHARED}/{number}"
+        options, first_node = self._servers[number]
         command = [
             "mariadbd",
             *_OPTIONS,
             f"--datadir={_DATA}/servers/{number}",
             f"--socket={files}.socket",
             "--bind-address=127.0.0.1",
-            f"--port={3300 + number}",
-            *(["--server-id=2"] if number == STANDALONE else self._node_options(number)),
-            *(f"--{option}" for option in self._options),
+            f"--port={port_of(number)}",
+            *(["--server-id=2"] if first_node is None else self._node_options(number, first_node)),
+            *(f"--{option}" for option in options),
         ]
         server = f"{shlex.join(command)} & echo $! > {files}.pid; wait $!; echo $? > {files}.status"
         self._sh(f"rm -f {files}.status; (set +e; {server}) >> {files}.log 2>&1 &")
         until(lambda: self._is_ready(number), why=self.logs)
 
-    def _node_options(self, number: int) -> list[str]:
+    def _node_options(self, number: int, first_node: int) -> list[str]:
         address = f"127.0.0.1:45{number}0"
-        peers = "" if number == 1 else "127.0.0.1:4510"
+        peers = "" if number == first_node else f"127.0.0.1:45{first_node}0"
         return [
             *self._galera_options,
             f"--wsrep-cluster-address=gcomm://{peers}",
@@ -201,7 +241,8 @@ class Servers:
         except pymysql.OperationalError:
             # A starting node refuses connections at first, and can also close them.
             return False
-        return number == STANDALONE or wsrep_ready == "ON"
+        _, first_node = self._servers[number]
+        return first_node is None or wsrep_ready == "ON"
 
     def _stop(self, number: int) -> None:
         self._sh(f"kill $(cat {_SHARED}/{number}.pid)")

@@ -93,6 +93,9 @@ def binlog_settings(params: Params) -> list[str]:
     return [
         "log_bin=binlog",
         "log_slave_updates=ON",
+        # With OFF, a reader logs every change with unique_checks = 0. A replica may then load an empty table in bulk,
+        # and stops if the same statement also updates one of the new rows.
+        "wsrep_slave_uk_checks=ON",
         # Sync the binary log at each commit, because a transaction is durable only once it is in both the redo log and
         # the binary log. With sync_binlog=0, a power cut on all nodes loses commits.
         "sync_binlog=1",

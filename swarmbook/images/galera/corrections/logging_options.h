@@ -12,13 +12,22 @@
 #define OPTION_BIN_LOG (1ULL << 18)
 #define OPTION_RELAXED_UNIQUE_CHECKS (1ULL << 27)
 
-static void correct_logging_options(MYSQL_THD thd)
+/*
+  Runs when SET has changed unique_checks. The option must not change later: once a statement has locked a table, InnoDB may buffer
+  its rows, and would discard them. A replication thread takes the option from each event instead, and keeps it.
+*/
+static bool keep_unique_checks(void *variable, MYSQL_THD thd, enum enum_var_type scope)
 {
-  /* This variable is one bit of the session's options, so its address is that of all the options. */
-  unsigned long long *options = session_value(VARIABLE("sql_log_off"), thd, NULL);
+  unsigned long long *options = (scope == SHOW_OPT_GLOBAL ? global_value : session_value)(variable, thd, NULL);
+  *options &= ~OPTION_RELAXED_UNIQUE_CHECKS;
+  return false;
+}
+
+static void keep_logging(MYSQL_THD thd)
+{
   char *logs;
-  if (*options & OPTION_RELAXED_UNIQUE_CHECKS) *options &= ~OPTION_RELAXED_UNIQUE_CHECKS;
   if (!opt_bin_log || *(logs = session_value(VARIABLE("sql_log_bin"), thd, NULL))) return;
   *logs = 1;
-  *options |= OPTION_BIN_LOG;
+  /* This variable is one bit of the session's options, so its address is that of all the options. */
+  *(unsigned long long *) session_value(VARIABLE("sql_log_off"), thd, NULL) |= OPTION_BIN_LOG;
 }

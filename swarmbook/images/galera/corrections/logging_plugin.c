@@ -25,7 +25,7 @@ static int init(void *plugin)
 {
   void *provider = dlopen(PROVIDER, RTLD_NOW);
   int (*create_session_keys)(void);
-  if (!provider) return 1;
+  if (!provider || !set_callback(VARIABLE("unique_checks"), NULL, keep_unique_checks)) return 1;
   take_streamed_flag = dlsym(provider, "take_streamed_flag");
   reset_replica_settings = dlsym(provider, "reset_replica_settings");
   note_parser_settings = dlsym(provider, "note_parser_settings");
@@ -44,7 +44,7 @@ static void on_write_lock(MYSQL_THD thd, const struct mysql_event_table *event)
   int is_system_table = !strcmp(event->database.str, "mysql");
   /* The server turns logging off while it writes to Galera's own tables, as at the end of a streaming transaction. */
   if (is_system_table && !strncmp(event->table.str, "wsrep_", strlen("wsrep_"))) return;
-  correct_logging_options(thd);
+  keep_logging(thd);
   if (!is_system_table)
   {
     restart_lost_transaction(thd, event->query_id);
@@ -59,7 +59,7 @@ static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
 {
   stop_local_ddl(thd, event);
   if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK) on_write_lock(thd, event);
-  else correct_logging_options(thd);
+  else keep_logging(thd);
   if (event->event_subclass == MYSQL_AUDIT_TABLE_CREATE) prepare_definition(thd, event->query_id);
 }
 
@@ -68,7 +68,7 @@ static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *ev
 {
   int begins = event->event_subclass == MYSQL_AUDIT_GENERAL_LOG;
   int ends = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS;
-  if (begins || ends) correct_logging_options(thd);
+  if (begins || ends) keep_logging(thd);
   if (begins || ends) note_parser_settings(thd, event);
   /* A replication thread reports a statement only after it has run. */
   if (begins && thd_is_slave(thd)) reset_replica_settings(thd);

@@ -8,16 +8,12 @@
   - Such a session cannot change the schema of one member alone: wsrep_OSU_method=RSU becomes TOI.
   - A query that begins with DDL which the server would not replicate is refused (see find_unreplicated).
 */
-#include <stddef.h>
 #include <stdlib.h>
 #include <mysqld_error.h>
 #include "privileges.h"
 #include "query_rewrite.h"
 
 enum { OSU_TOI = 0 };
-enum { MAX_VARIABLE_MEMBERS = 32 };
-
-extern char global_system_variables[];
 
 static void *osu_method, *default_engine;
 /* The text of the client's current query. A query stays on one thread. */
@@ -37,22 +33,6 @@ static bool on_update(void *variable, MYSQL_THD thd, enum enum_var_type scope)
 {
   if (scope != SHOW_OPT_GLOBAL && wsrep_on(thd) && wsrep_thd_is_local(thd)) correct_settings(thd);
   return false;
-}
-
-/*
-  No event comes between SET STATEMENT and its statement, so this sets the variable's unused callback for a new value.
-  Two places before the callback, the variable stores the offset of its value. Returns 0 if there is no such place.
-*/
-static int set_callback(void *variable, void *old_callback, void *callback)
-{
-  void **members = variable;
-  for (size_t i = 0; members && i < MAX_VARIABLE_MEMBERS; i++)
-    if ((char *) global_value(variable, NULL, NULL) - global_system_variables == (ptrdiff_t) members[i] && members[i + 2] == old_callback)
-    {
-      members[i + 2] = callback;
-      return 1;
-    }
-  return 0;
 }
 
 static int set_callbacks(void *old_callback, void *callback)

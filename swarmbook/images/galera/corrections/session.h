@@ -1,13 +1,14 @@
 /* Reads a session's settings and privileges. The server exports these functions, but their headers are not usable from C. */
 #pragma once
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <unistd.h>
 #include <mysql/plugin_audit.h>
 #include <mysql_version.h>
 #include "ddl_analysis.h"
 
-extern char opt_bin_log;
+extern char opt_bin_log, global_system_variables[];
 extern long wsrep_cluster_size;
 MYSQL_THD _current_thd(void);
 bool set_query(MYSQL_THD thd, const char *text, size_t length) __asm__("_Z11alloc_queryP3THDPKcm");
@@ -61,6 +62,7 @@ void *find_temporary_table(MYSQL_THD thd, const MYSQL_CONST_LEX_STRING *database
 #define OPTION_TABLE_LOCK (1LL << 21)
 #define SQLCOM_CREATE_TABLE 1
 #define MAX_SEARCHED_BYTES (1 << 16)
+#define MAX_VARIABLE_MEMBERS 32
 
 /* The server can change its list of variables during a search, so each caller searches only once. NULL if there is no such variable. */
 #define VARIABLE(name) ({ static void *_Atomic found; if (!found) found = find_variable(name, strlen(name)); found; })
@@ -132,6 +134,22 @@ static inline void *find_member(MYSQL_THD thd, const void *value, _Atomic size_t
   for (size_t i = 1; !*index && i < MAX_SEARCHED_BYTES / sizeof *members; i++)
     if (members[i] == value) *index = i;
   return *index ? members + *index : NULL;
+}
+
+/*
+  No event comes between SET STATEMENT and its statement, so this sets the variable's unused callback for a new value.
+  Two places before the callback, the variable stores the offset of its value. Returns 0 if there is no such place.
+*/
+static inline int set_callback(void *variable, void *old_callback, void *callback)
+{
+  void **members = variable;
+  for (size_t i = 0; members && i < MAX_VARIABLE_MEMBERS; i++)
+    if ((char *) global_value(variable, NULL, NULL) - global_system_variables == (ptrdiff_t) members[i] && members[i + 2] == old_callback)
+    {
+      members[i + 2] = callback;
+      return 1;
+    }
+  return 0;
 }
 
 static inline int sends_utf8(MYSQL_THD thd)
