@@ -12,8 +12,11 @@ import re
 import sys
 from collections.abc import Mapping, MutableMapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from weakref import WeakSet
+
+lazy import psutil
+lazy from IPython import get_ipython
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.external_errors import translate_errors
@@ -36,9 +39,9 @@ from swarmbook.params.standalone import is_standalone, runs_folder_name
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.active_params import active_params
-
-if TYPE_CHECKING:
-    from swarmbook.runner.interactive import InteractiveRecord
+lazy from swarmbook.diagnosis import board
+lazy from swarmbook.model.results import NotebookJob
+lazy from swarmbook.runner.interactive import InteractiveRecord
 
 __all__ = ["open_book", "warm"]
 
@@ -133,8 +136,6 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         _add_import_path(own)
         # Only interactive notebooks show the status board, so headless runs skip its imports.
         if is_interactive_kernel() and not book.standalone:
-            from swarmbook.diagnosis import board
-
             board.show_board(params, book.cluster)
         if not headless:
             _start_record(path, book, params, interactive)
@@ -146,8 +147,6 @@ def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:
     named = namespace.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME")
     names = [named, Path(named).name] if named else [namespace.get("PAPERMILL_INPUT_PATH")]
     if not any(names):
-        import psutil
-
         with contextlib.suppress(OSError, psutil.Error):
             words = psutil.Process(os.getppid()).cmdline()
             if any(Path(word).name == "papermill" for word in words[:3]):
@@ -275,11 +274,6 @@ def _adapted_commands(notebook: Path, params: Params, file: str) -> list[str]:
 
 def _start_record(path: Path, book: Book, params: Params, interactive: bool) -> None:
     """Start recording the following cells as a run of this notebook. Any previous record is sealed first."""
-    from IPython import get_ipython
-
-    from swarmbook.model.results import NotebookJob
-    from swarmbook.runner.interactive import InteractiveRecord
-
     if _active_records:
         _active_records.pop().close()
     if not path.is_file() or (shell := get_ipython()) is None:

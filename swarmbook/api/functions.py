@@ -4,7 +4,9 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import fields
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas
 
 from swarmbook.api import selection
 from swarmbook.api.operation_tracker import OperationTracker
@@ -25,10 +27,9 @@ from swarmbook.params.standalone import declared_cluster
 from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.params.without import without_nodes
 from swarmbook.state.cluster import Cluster
-
-if TYPE_CHECKING:
-    import pandas
-
+lazy from swarmbook.diagnosis import status as diagnosis
+lazy from swarmbook.diagnosis.inventory import inventory_status, open_inventory
+lazy from swarmbook.record.past_runs import Entry, read_past_runs
 
 #: Loaded parameters, the path of a parameter file, or the path of a notebook that needs no parameter file.
 Parameters = Params | str | os.PathLike[str]
@@ -188,9 +189,6 @@ def verify(params: Parameters, *, only: NotebookSelection = None, deep: bool = F
 
 def status(params: Parameters) -> pandas.DataFrame:
     """Return one row per node, with the columns of ``swarmbook status`` and ``ok``."""
-    from swarmbook.diagnosis import status as diagnosis
-    from swarmbook.diagnosis.inventory import inventory_status, open_inventory
-
     params, _ = load_target(params)
     register_secrets(params)
     with open_inventory(params) as book:
@@ -215,10 +213,6 @@ def history(
         allowed_signers: The file of trusted keys, which also names the signers and approvers.
         runs: The address of a store whose runs are listed too.
     """
-    import pandas
-
-    from swarmbook.record.past_runs import Entry, read_past_runs
-
     entries = read_past_runs(
         home(),
         cluster=load_target(params)[0].cluster if params else "",

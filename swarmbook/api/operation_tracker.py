@@ -32,6 +32,7 @@ from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId
 from swarmbook.params import Params
 from swarmbook.record.evidence import user
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.phases.rotation import between_stages, postponed_rotations, two_stages
 
 
 class OperationTracker:
@@ -135,8 +136,6 @@ class OperationTracker:
     def _overlaps(self) -> tuple[str, ...]:
         if PhaseId.ROTATE not in self.numbers:
             return ()
-        from swarmbook.phases.rotation import between_stages
-
         with Book("", self.params) as book:
             return tuple(sorted(between_stages(book)))
 
@@ -158,8 +157,6 @@ class OperationTracker:
 
     def _update_postponed(self, operations: list[Operation], rotation: Operation) -> list[Operation]:
         """Remove the credentials that this rotation covers from the postponed one, and add those that it leaves out."""
-        from swarmbook.phases.rotation import postponed_rotations
-
         earlier = [known for known in operations if known.is_postponed and known.database == rotation.database]
         rotated = ROTATIONS if "all" in self.params.rotate else self.params.rotate
         names = {name for known in earlier for name in known.arguments if name not in rotated}
@@ -224,8 +221,6 @@ class OperationTracker:
         return unfinished
 
     def _advise_second_stages(self) -> None:
-        from swarmbook.phases.rotation import two_stages
-
         with Book("", self.params) as book:
             for line in two_stages(book):
                 say(f"{line}; then: swarmbook rotate PARAMS {line.partition(':')[0]}", err=True)

@@ -12,6 +12,8 @@ from swarmbook.params import Params
 from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.render.progress import progress_line
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.phases.planner import make_plan
+lazy from swarmbook.providers import costs_money
 
 _PROGRESS_INTERVAL_S = 15.0
 
@@ -19,11 +21,8 @@ _PROGRESS_INTERVAL_S = 15.0
 def needs_approval(params: Params, numbers: Sequence[str]) -> bool:
     """Tell whether these notebooks may order paid resources or destroy data, and so need an approval."""
     phases = [phase_of(number) for number in numbers]
-    if any(phase.orders_machines for phase in phases):
-        from swarmbook.providers import costs_money
-
-        if costs_money(params):
-            return True
+    if any(phase.orders_machines for phase in phases) and costs_money(params):
+        return True
     # Planning a user's notebook executes its cells, so plan it only if a text search suggests that it is destructive. A
     # destructive step that the search misses still requires confirmation when it runs.
     own = [read_user_notebook(number) for number in numbers if number not in PHASES]
@@ -43,8 +42,6 @@ def plan_with_progress(params: Params, numbers: Sequence[str], cluster: Cluster)
     Raises:
         SwarmbookError: An error that would also stop the run.
     """
-    from swarmbook.phases.planner import make_plan
-
     finished = threading.Event()
     began = time.monotonic()
 

@@ -12,6 +12,8 @@ from swarmbook.model.registry import Kind, phase_of
 from swarmbook.params import Params
 from swarmbook.params.accounts import parse_user, password_name
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.components.galera.scripts import initial_scripts
+lazy from swarmbook.images.pins import download_notice
 
 #: These secrets are checked before the run, because the only notebook that reads them runs last.
 _SECRETS_CHECKED_EARLY = {
@@ -29,14 +31,10 @@ def preflight(params: Params, cluster: Cluster, numbers: Sequence[str]) -> None:
     else:
         register_secrets(params)
     _resolve_phase_secrets(params, cluster, numbers)
-    if {PhaseId.PROVISION, PhaseId.SWARM, PhaseId.CONSUL} & set(numbers):
-        from swarmbook.images.pins import download_notice
-
-        if notice := download_notice(cluster.folder, params):
-            say(notice, err=True)
+    builds_images = {PhaseId.PROVISION, PhaseId.SWARM, PhaseId.CONSUL} & set(numbers)
+    if builds_images and (notice := download_notice(cluster.folder, params)):
+        say(notice, err=True)
     if PhaseId.GALERA in numbers and params.mariadb_init_scripts:
-        from swarmbook.components.galera.scripts import initial_scripts
-
         # The init scripts are read only at bootstrap, so they need not exist once the cluster has been built.
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
     if phase_of(numbers[-1]).kind is not Kind.TEARDOWN:

@@ -19,6 +19,11 @@ from swarmbook.params import Params
 from swarmbook.record.reader import read_record
 from swarmbook.runner.console import Console
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.book.book import Book
+lazy from swarmbook.diagnosis.logs import collect
+lazy from swarmbook.diagnosis.status import connection_instructions
+lazy from swarmbook.providers import uses_simulator
+lazy from swarmbook.record.store import copy_runs
 
 if TYPE_CHECKING:
     from swarmbook.runner.failure import LogCollector
@@ -30,8 +35,6 @@ _SELF_EXPLANATORY_CODES = (Code.LOCK_HELD, Code.PLAN_MISMATCH)
 
 def cluster_note(params: Params) -> str:
     """Return the note that marks a rehearsal or a run that omits nodes; empty for any other run."""
-    from swarmbook.providers import uses_simulator
-
     notes = [_REHEARSAL_NOTE] if uses_simulator(params) else []
     if excluded := ", ".join(params.without):
         notes.append(f"WITHOUT {excluded}: services, data and swarm membership there are left unchanged")
@@ -43,9 +46,6 @@ def log_collector(params: Params, folder: Path, console: Console) -> LogCollecto
     began = datetime.now(UTC)
 
     def collect_logs(record: NotebookRecord, stopped: Callable[[], bool]) -> list[str]:
-        from swarmbook.book.book import Book
-        from swarmbook.diagnosis.logs import collect
-
         book = Book("", params)
         code = (record.error or {}).get("code")
         if not book.cluster.exists() or code in _SELF_EXPLANATORY_CODES or not phase_of(record.number).log_sources:
@@ -63,8 +63,6 @@ def log_collector(params: Params, folder: Path, console: Console) -> LogCollecto
 
 def copy_to_store(params: Params, folder: Path, console: Console) -> None:
     """Copy the cluster's run records to ``runs_store``."""
-    from swarmbook.record.store import copy_runs
-
     console.line(f"copying the record to {params.runs_store} (at most {params.wait_timeout} s)")
     complete, message = copy_runs(folder.parent, params.runs_store, params.wait_timeout)
     if complete:
@@ -81,9 +79,6 @@ def show_findings(params: Params, cluster: Cluster, numbers: Sequence[str], resu
         if checks:
             say(f"\n{CheckTable(checks)}")
     elif result.exit_code == 0 and last_phase.database_available and cluster.exists():
-        from swarmbook.book.book import Book
-        from swarmbook.diagnosis.status import connection_instructions
-
         with Book("", params) as book:
             say("\nHow to connect:\n" + connection_instructions(book))
     for step in result.steps:

@@ -2,16 +2,14 @@
 
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy import pandas
 
 from swarmbook.model.plan import Plan
 from swarmbook.model.record import Record
 from swarmbook.model.registry import plan_title
 from swarmbook.render.changes import sentence
-
-if TYPE_CHECKING:
-    import pandas
-
+lazy from swarmbook.record.reader import read_record
 
 _CHANGE_COLUMNS = ["notebook", "step", "host", "change", "confirmation"]
 
@@ -25,8 +23,6 @@ class PlanResult(Plan):
 
         A step that cannot be planned has one row.
         """
-        import pandas
-
         rows = []
         for step in self.steps:
             start = (step.phase, plan_title(step.step, step.phase))
@@ -58,15 +54,11 @@ class Run:
     @cached_property
     def record(self) -> Record:
         """The run's complete record, read from its folder."""
-        from swarmbook.record.reader import read_record
-
         return read_record(self.folder) if self.folder else Record(Path(), status="completed", exit_code=0)
 
     @property
     def checks(self) -> pandas.DataFrame:
         """One row per check: notebook, step, host, check, expected, actual and ok."""
-        import pandas
-
         rows = [
             (step.number, step.heading, check.host, *check.displayed(), check.ok) for step, check in self.record.checks
         ]
@@ -76,8 +68,6 @@ class Run:
     @property
     def changes(self) -> pandas.DataFrame:
         """One row per change that a step started: notebook, step, host, change and confirmation."""
-        import pandas
-
         rows = []
         for step in self.record.steps:
             for change in step.planned:

@@ -18,6 +18,13 @@ from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.params.standalone import describes_cluster
 from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.book.notebook_plan import build_review, shows_same_run
+lazy from swarmbook.book.pinned_files import require_pinned_files
+lazy from swarmbook.components.galera.members import monitoring_stack
+lazy from swarmbook.components.swarm.stack import saved_file
+lazy from swarmbook.phases.planner import notebook_hash
+lazy from swarmbook.record.resume import read_run_to_resume
+lazy from swarmbook.record.trust import require_trusted_plan, require_trusted_run
 
 if TYPE_CHECKING:
     from swarmbook.record.resume import ResumableRun
@@ -76,9 +83,6 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
 
 
 def _for_rotation(params: Params) -> tuple[Params, list[str]]:
-    from swarmbook.components.galera.members import monitoring_stack
-    from swarmbook.components.swarm.stack import saved_file
-
     everything = not params.rotate or "all" in params.rotate
     names = [name for name in ROTATIONS if everything or name in params.rotate]
     numbers = dict.fromkeys(with_services(adapt_to_skipped_nodes(rotation_phases(names), params), params))
@@ -178,9 +182,6 @@ def _named_notebooks(notebooks: NotebookSelection, allowed: list[str]) -> list[s
 
 def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, ResumableRun]:
     """Return the run to resume, and the parameters that are stored in its record."""
-    from swarmbook.record.resume import read_run_to_resume
-    from swarmbook.record.trust import require_trusted_run
-
     parent = read_run_to_resume(folder)
     stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster)
     _require_same_parameters(params, stored=stored, named=named, source="the run to resume", where=folder)
@@ -193,11 +194,6 @@ def plan_to_apply(
     plan: Plan | Path, params: Params | None, named: Sequence[str], digest: str | None
 ) -> tuple[Params, Plan]:
     """Return the plan to apply and its parameters. A plan that is read from a file must be trusted."""
-    from swarmbook.book.notebook_plan import build_review, shows_same_run
-    from swarmbook.book.pinned_files import require_pinned_files
-    from swarmbook.phases.planner import notebook_hash
-    from swarmbook.record.trust import require_trusted_plan
-
     loaded, file = (plan, Path("the plan")) if isinstance(plan, Plan) else (read_plan(plan), plan)
     stored = params_from_record(loaded.parameters, f"the plan {file}", loaded.notebooks, loaded.cluster)
     _require_same_parameters(params, stored=stored, named=named, source="the plan", where=file)

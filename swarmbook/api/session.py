@@ -54,6 +54,9 @@ from swarmbook.runner.console import Console
 from swarmbook.runner.shared import SharedRunner
 from swarmbook.state.billing import billing_notice, forget_orders
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.runner.hooks import call_hooks, resolve_hooks
+lazy from swarmbook.runner.kernel_choice import choose_kernel
+lazy from swarmbook.runner.run import run_notebooks
 
 
 def _build_job(
@@ -84,8 +87,6 @@ def _build_job(
     unknown = [name for name in names if not any(uses_parameter(other, name) for other in notebooks)]
     recorded = [f"warning: {notebook.path.name} does not use the parameter {name}" for name in unknown]
     if notebook.is_plain:
-        from swarmbook.runner.kernel_choice import choose_kernel
-
         kernel = choose_kernel(notebook, launch.kernel)
         if kernel.warning:
             warnings.append(kernel.warning)
@@ -187,9 +188,6 @@ class Session:
         return replace(self, params=tracker.params, numbers=tracker.numbers)._run(tracker)
 
     def _run(self, tracker: OperationTracker) -> Run:
-        # The runner's libraries load slowly, and many commands import this module without running a notebook.
-        from swarmbook.runner.hooks import call_hooks, resolve_hooks
-
         cluster = Cluster(self.params.cluster, home())
         jobs = self.prepare(cluster)
         if self.batch is None:
@@ -312,8 +310,6 @@ class Session:
         approvals: list[Approval],
         tracker: OperationTracker,
     ) -> RunResult:
-        from swarmbook.runner.run import run_notebooks
-
         signing = SigningKey(cluster, self.signing_key)
         console = Console(self._progress_stream(), quiet=self.quiet)
         store = self.params.runs_store

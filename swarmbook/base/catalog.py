@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+lazy import yaml
+
 from swarmbook.base.codes import Code
 
 _CATALOG_FILE = Path(__file__).with_name("failures.yaml")
@@ -37,8 +39,6 @@ class CatalogEntry:
 @functools.cache
 def catalog_entries() -> tuple[CatalogEntry, ...]:
     """List all known failures, in the order in which a run could encounter them."""
-    import yaml
-
     return tuple(_parse_entries(yaml.safe_load(_CATALOG_FILE.read_text(encoding="utf-8"))))
 
 

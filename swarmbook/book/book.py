@@ -35,6 +35,7 @@ from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host, Output
 from swarmbook.ssh.routes import RouteSettings
 from swarmbook.ssh.standalone import StandaloneHost, with_openssh_defaults
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.book.command_output import COLUMNS, CommandOutput
 
 if TYPE_CHECKING:
     import pandas
@@ -383,8 +384,6 @@ class Book:
         Returns:
             One row per node: host, exit_code, stdout and stderr. A notebook shows these as text.
         """
-        from swarmbook.book.command_output import COLUMNS, CommandOutput
-
         unknown_effect = self.admit_command(read_only=read_only)
         refuse_unclosed_here_document(command)
         names = self.select_hosts(hosts)

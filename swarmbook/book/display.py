@@ -2,6 +2,8 @@
 
 from typing import Any
 
+lazy from IPython.display import display as show
+
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.render.drawing import as_image
@@ -19,8 +21,6 @@ def display(value: Any, **options: bool) -> None:
     """Show an object with IPython's ``display``. Outside IPython, do nothing."""
     if running_shell() is None:
         return
-    from IPython.display import display as show
-
     # A widget lives in its kernel. In a reopened notebook, JupyterLab shows "model not found" in its place.
     if hasattr(value, "model_id"):
         show({"text/html": tag("small", _WIDGET_HINT), "text/plain": _WIDGET_HINT}, raw=True)
@@ -37,8 +37,6 @@ class LivePicture:
         """Replace the picture. ``words`` is the plain-text fallback."""
         if running_shell() is None:
             return
-        from IPython.display import display as show
-
         data = {"text/html": as_image(mask(svg)), "text/plain": mask(words)}
         if self._handle is None:
             self._handle = show(data, raw=True, display_id=True)

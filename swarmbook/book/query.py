@@ -5,7 +5,8 @@ import functools
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+
+lazy import pandas
 
 from swarmbook.base.errors import CommandFailed, HostUnreachable, LoginRefused
 from swarmbook.base.wait import scaled
@@ -15,9 +16,6 @@ from swarmbook.model.checks import Table
 from swarmbook.params import load_params, phase_params
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Probe
-
-if TYPE_CHECKING:
-    import pandas
 
 _TIMEOUT_S = 15
 
@@ -42,8 +40,6 @@ def as_frame(query: Callable[[Book], Rows]) -> Callable[[Book], pandas.DataFrame
 
     @functools.wraps(query)
     def frame(book: Book) -> pandas.DataFrame:
-        import pandas
-
         result = rows_of(book, query)
         # With nullable types, a missing value does not turn a column of integers into floats.
         return pandas.DataFrame(result.rows, columns=result.columns).convert_dtypes()

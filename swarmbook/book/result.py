@@ -1,7 +1,9 @@
 """A step's result, and how it is displayed."""
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas
 
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.secrets import mask, mask_data
@@ -15,9 +17,6 @@ from swarmbook.render.change_table import COLUMNS, change_rows, folded_changes, 
 from swarmbook.render.changes import hosts_by_change, sentence
 from swarmbook.render.commands import as_html
 from swarmbook.render.drawing import as_image
-
-if TYPE_CHECKING:
-    import pandas
 
 __all__ = ["Displayed", "StepResult"]
 
@@ -48,8 +47,6 @@ class StepResult:
 
         For a step without checks, the DataFrame holds the step's own table.
         """
-        import pandas
-
         if not isinstance(self.table, CheckTable):
             return self.table.frame
         rows = [(check.host, *map(mask, check.displayed()), check.ok) for check in self.table.checks]

@@ -28,6 +28,12 @@ from swarmbook.model.checks import CheckTable
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import format_time, parse_target
 from swarmbook.params import Params, params_from_record
+lazy from swarmbook.book.book import Book
+lazy from swarmbook.book.missing_nodes import skip_missing_nodes
+lazy from swarmbook.components.backup.repository import contents_of, repository_of
+lazy from swarmbook.phases.backup import archived, find_statements
+lazy from swarmbook.runner.hooks import resolve_hooks
+lazy from swarmbook.runner.repeated import report_if_changed
 
 #: The timeout is below a minute, because cron starts `archive` every minute even if the previous job has not finished.
 _ARCHIVE_TIMEOUT_S = 50
@@ -75,12 +81,6 @@ def archive(params: Params, as_json: bool) -> None:
     Exits with code 1 if the archive has a gap, which means that some transactions are missing. You cannot restore to a
     time between a gap and the next backup.
     """
-    from swarmbook.book.book import Book
-    from swarmbook.book.missing_nodes import skip_missing_nodes
-    from swarmbook.phases.backup import archived
-    from swarmbook.runner.hooks import resolve_hooks
-    from swarmbook.runner.repeated import report_if_changed
-
     require_machines(params, "archive")
     register_secrets(params)
     book = Book(PhaseId.BACKUP, params)
@@ -146,10 +146,6 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
 
     Exits with code 1 if no statement matches.
     """
-    from swarmbook.book.book import Book
-    from swarmbook.components.backup.repository import contents_of, repository_of
-    from swarmbook.phases.backup import find_statements
-
     try:
         start = parse_target(since).at if since else None
     except ValueError:

@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -30,10 +30,8 @@ from swarmbook.model.plan import DIGEST_PREFIX, Plan
 from swarmbook.params import Params, load_params
 from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.state.cluster import Cluster
-
-if TYPE_CHECKING:
-    from swarmbook.runner.batch import Outcome
-
+lazy from swarmbook.model.checks import Table
+lazy from swarmbook.runner.batch import Job, Outcome, run_jobs
 
 #: How many of a command's last stderr lines are shown if it produced no run result.
 _STDERR_TAIL_LINES = 12
@@ -150,8 +148,6 @@ def _run_clusters(
     digests: Sequence[str],
     as_json: bool,
 ) -> None:
-    from swarmbook.runner.batch import Job, Outcome, run_jobs
-
     clusters = _load_files(files, given, only)
     refused: dict[str, Outcome] = {}
     with tempfile.TemporaryDirectory(prefix="swarmbook-") as folder:
@@ -298,8 +294,6 @@ def _save_approved(plan: Plan, folder: Path) -> tuple[str, ...]:
 
 def _print_results_and_exit(outcomes: Sequence[Outcome], files: Mapping[str, str], as_json: bool) -> None:
     """Print all results, and exit with the highest exit code."""
-    from swarmbook.model.checks import Table
-
     results = {outcome.cluster: _parse_result(outcome) for outcome in outcomes}
     if as_json:
         entries = [

@@ -16,6 +16,9 @@ from swarmbook.cli.completion import node_names
 from swarmbook.params import Params, load_params
 from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.params.without import without_nodes
+lazy from swarmbook.book.book import Book
+lazy from swarmbook.book.missing_nodes import skip_missing_nodes
+lazy from swarmbook.state.cluster import Cluster
 
 if TYPE_CHECKING:
     from swarmbook.api.results import Run
@@ -105,8 +108,6 @@ without_option = click.option(
 
 def require_machines(params: Params, verb: str) -> None:
     """Raise :class:`OutOfOrder` if the cluster has no machines. ``verb`` is the command's name."""
-    from swarmbook.state.cluster import Cluster
-
     if not Cluster(params.cluster).exists():
         raise OutOfOrder(
             f"cannot run {verb}: the cluster has no machines",
@@ -132,15 +133,11 @@ json_option = click.option("--json", "as_json", is_flag=True, help="Print the re
 
 def open_book(params: Params) -> Any:
     """Open the book with these parameters, outside any phase."""
-    from swarmbook.book.book import Book
-
     return Book("", params)
 
 
 def open_book_on_responding_nodes(params: Params) -> Any:
     """Like :func:`open_book`, for a command that skips a missing minority of the nodes."""
-    from swarmbook.book.missing_nodes import skip_missing_nodes
-
     book = open_book(params)
     skip_missing_nodes(book)
     return book

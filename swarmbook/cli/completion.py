@@ -7,6 +7,7 @@ import click
 
 from swarmbook.model.rundir import home
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.base.catalog import catalog_entries
 
 
 def _starting_with(names: Iterable[str], incomplete: str) -> list[str]:
@@ -29,6 +30,4 @@ def node_names(ctx: click.Context, param: click.Parameter, incomplete: str) -> l
 
 def failure_names(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """List the known failures."""
-    from swarmbook.base.catalog import catalog_entries
-
     return _starting_with((failure.name for failure in catalog_entries()), incomplete)

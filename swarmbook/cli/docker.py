@@ -16,6 +16,12 @@ from swarmbook.cli.status import cluster_option, find_node, select_cluster
 from swarmbook.docker.local import NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE, VARIABLES, local_engine_environment
 from swarmbook.model.node import Node
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.base.files import write_atomic, write_private
+lazy from swarmbook.components.engine.probe import API_PORT
+lazy from swarmbook.docker.tunnel import serve, socket_path
+lazy from swarmbook.model.transcript import Transcript
+lazy from swarmbook.ssh.hosts import Host
+lazy from swarmbook.state.pki import CertificateAuthority, Purpose, issue_operator_certificate
 
 
 @click.command(epilog=example('eval "$(swarmbook env sw1)" && docker node ls'))
@@ -31,8 +37,6 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
 
     With --json, prints the variables and their values. A null value means that the variable must be unset.
     """
-    from swarmbook.docker.tunnel import socket_path
-
     before = local_engine_environment().get("DOCKER_HOST", "")
     hint = ""
     values: dict[str, str | None] = dict.fromkeys([*VARIABLES, NODE_ENGINE_VARIABLE, OWN_ENGINE_VARIABLE])
@@ -65,10 +69,6 @@ def env(node: str, cluster: str | None, unset: bool, as_json: bool) -> None:
 
 def _api_port(cluster: Cluster, node: Node) -> int:
     """Ask the node for its API port, because the cluster's folder does not store the parameters."""
-    from swarmbook.components.engine.probe import API_PORT
-    from swarmbook.model.transcript import Transcript
-    from swarmbook.ssh.hosts import Host
-
     with contextlib.closing(Host(node, cluster, Transcript())) as host:
         port = host.ask(API_PORT)
     if port is None:
@@ -91,9 +91,6 @@ def _is_reachable(node: Node, port: int) -> bool:
 
 def _write_certificates(cluster: Cluster) -> str:
     """Write the TLS files under the names that the docker command expects, and return their directory."""
-    from swarmbook.base.files import write_atomic, write_private
-    from swarmbook.state.pki import CertificateAuthority, Purpose, issue_operator_certificate
-
     folder = cluster.folder / "pki" / Purpose.ENGINE.value
     if not CertificateAuthority.exists(folder):
         raise OutOfOrder(
@@ -118,10 +115,6 @@ def tunnel(node: str, cluster: str | None) -> None:
 
     Runs until you press Ctrl-C.
     """
-    from swarmbook.docker.tunnel import serve, socket_path
-    from swarmbook.model.transcript import Transcript
-    from swarmbook.ssh.hosts import Host
-
     selected = select_cluster(cluster, node)
     host = Host(find_node(selected, node), selected, Transcript())
     path = socket_path(selected.name, node)

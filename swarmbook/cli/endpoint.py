@@ -14,6 +14,10 @@ from swarmbook.cli.common import (
 )
 from swarmbook.cli.completion import node_names
 from swarmbook.params import Params
+lazy from swarmbook.book.lease import lock_nodes
+lazy from swarmbook.components.endpoint.addresses import endpoint_addresses
+lazy from swarmbook.components.endpoint.switch import switch_writer as switch
+lazy from swarmbook.diagnosis.endpoint import endpoint_lines
 
 
 @click.command(epilog=example("swarmbook endpoint params/lab.yaml --json"))
@@ -25,9 +29,6 @@ def endpoint(params: Params, as_json: bool) -> None:
     Applications use one connection for writes and another for reads. For each connection, the command prints the host,
     port, user, database, CA file and password file.
     """
-    from swarmbook.components.endpoint.addresses import endpoint_addresses
-    from swarmbook.diagnosis.endpoint import endpoint_lines
-
     require_machines(params, "endpoint")
     with open_book_on_responding_nodes(params) as book:
         writer, addresses = endpoint_addresses(book)
@@ -49,9 +50,6 @@ def switch_writer(params: Params, node: str, as_json: bool) -> None:
     The writer is the one member that accepts writes. The current writer finishes any commits in progress, rolls back
     other transactions and closes its sessions. Applications must reconnect and retry the failed transactions.
     """
-    from swarmbook.book.lease import lock_nodes
-    from swarmbook.components.endpoint.switch import switch_writer as switch
-
     require_machines(params, "switch-writer")
     purpose = "switch-writer"
     with open_book_on_responding_nodes(params) as book, book.cluster.lock(purpose), lock_nodes(book, purpose):

@@ -22,6 +22,11 @@ from swarmbook.cli.run import signing_key_option
 from swarmbook.exercises.incidents import Attempt, incidents
 from swarmbook.model.rundir import home
 from swarmbook.params import Params
+lazy from swarmbook.api.functions import run
+lazy from swarmbook.api.preflight import register_secrets
+lazy from swarmbook.exercises import challenge as current
+lazy from swarmbook.exercises.challenge_lab import require_lab
+lazy from swarmbook.exercises.grades import grades as summarize
 
 _RESULT_NOTEBOOK = "notebooks/exercises/challenge_result.ipynb"
 _NEXT_STEPS = """
@@ -74,11 +79,6 @@ def challenge(
 
     A challenge is solved when all members serve the application again, and no acknowledged commit is lost.
     """
-    from swarmbook.api.functions import run
-    from swarmbook.api.preflight import register_secrets
-    from swarmbook.exercises import challenge as current
-    from swarmbook.exercises.challenge_lab import require_lab
-
     chosen = sum(actions.values()) + (name is not None) + (seed is not None)
     if chosen > 1 or (wait and not actions["check"]) or (yes and not actions["reset"]):
         raise UsageError(
@@ -130,8 +130,6 @@ def grades(folder: Path, allowed_signers: str | None, as_json: bool) -> None:
     The command checks the signature and contents of every run record. A record that fails this audit is not counted,
     and the command then exits with code 1.
     """
-    from swarmbook.exercises.grades import grades as summarize
-
     table, rejected = summarize(folder, allowed_signers)
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))
     for line in rejected:

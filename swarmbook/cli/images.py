@@ -10,6 +10,14 @@ import click
 from swarmbook.cli.common import example, json_option, open_book, say, terminal_width, with_parameters
 from swarmbook.model.checks import Table
 from swarmbook.params import Params
+lazy from swarmbook.components.images.delivery import image_of
+lazy from swarmbook.components.images.refresh import images_of, refresh_images
+lazy from swarmbook.docker.host_engine import running_engine, stop_own_engine
+lazy from swarmbook.docker.images import labelled_images
+lazy from swarmbook.images import remove_images
+lazy from swarmbook.images.labels import BASE, LABEL, PREFIX
+lazy from swarmbook.images.pins import download_notice
+lazy from swarmbook.images.sizes import image_sizes
 
 if TYPE_CHECKING:
     from swarmbook.docker.api import Engine
@@ -30,11 +38,6 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
     The list shows which images the cluster uses. An image gets a new tag whenever its contents, or the files that it is
     built from, change.
     """
-    from swarmbook.components.images.delivery import image_of
-    from swarmbook.components.images.refresh import images_of, refresh_images
-    from swarmbook.docker.host_engine import running_engine
-    from swarmbook.images.pins import download_notice
-
     book = open_book(params)
     if refresh:
         if notice := download_notice(book.cluster.folder, params):
@@ -64,9 +67,6 @@ def images(params: Params, refresh: bool, sizes: bool, as_json: bool) -> None:
 
 
 def _images_table(engine: Engine | None, in_use: set[str], cluster: str) -> Table:
-    from swarmbook.docker.images import labelled_images
-    from swarmbook.images.labels import BASE, LABEL
-
     local_images = labelled_images(engine, LABEL) if engine is not None else []
     rows = []
     for image in local_images:
@@ -86,9 +86,6 @@ def _images_table(engine: Engine | None, in_use: set[str], cluster: str) -> Tabl
 
 
 def _sizes_table(engine: Engine | None, in_use: set[str]) -> Table:
-    from swarmbook.images.labels import PREFIX
-    from swarmbook.images.sizes import image_sizes
-
     rows = []
     for tag in sorted(in_use):
         if engine is not None and engine.has_image(tag):
@@ -104,9 +101,6 @@ def prune(as_json: bool) -> None:
 
     If swarmbook started the local Docker Engine and nothing is running on it, the engine is also stopped.
     """
-    from swarmbook.docker.host_engine import running_engine, stop_own_engine
-    from swarmbook.images import remove_images
-
     client = running_engine()
     removed = remove_images(client) if client else []
     stopped = stop_own_engine()

@@ -15,7 +15,12 @@ from swarmbook.base.gitignore import ignore_keys
 from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.cli.common import example, json_option, say
 from swarmbook.model.rundir import home
+lazy from swarmbook.base.inputs import BadInput, read_input
 lazy from swarmbook.cli.removed_names import find_removed_names
+lazy from swarmbook.cli.shipped import copy_to, differences, has_only_runbooks, upgrade
+lazy from swarmbook.params import load_params
+lazy from swarmbook.params.kinds import suggest_node_name
+lazy from swarmbook.params.walkthrough import convert_settings, render_params
 
 #: The environment variable through which the shell requests completions.
 _COMPLETION_VARIABLE = "_SWARMBOOK_COMPLETE"
@@ -52,8 +57,6 @@ def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: P
 
     With --diff, exits with code 1 if the project differs from the installed version.
     """
-    from swarmbook.cli.shipped import copy_to, has_only_runbooks
-
     if runbooks + diff + upgrade + (conf is not None) > 1:
         raise UsageError(
             "--runbooks, --diff, --upgrade and --from cannot be combined",
@@ -92,8 +95,6 @@ def init(folder: Path | None, runbooks: bool, diff: bool, upgrade: bool, conf: P
 
 def _print_differences(folder: Path, as_json: bool) -> int:
     """Print how a project differs from the installed version, and return the exit code."""
-    from swarmbook.cli.shipped import differences
-
     changed = differences(folder)
     if as_json:
         say(json.dumps([each.to_json() for each in changed], indent=2))
@@ -113,8 +114,6 @@ def _print_differences(folder: Path, as_json: bool) -> int:
 
 def _upgrade(folder: Path, as_json: bool) -> None:
     """Upgrade a project, and print the changes and the files that need a manual merge."""
-    from swarmbook.cli.shipped import differences, upgrade
-
     written, removed, backup = upgrade(folder)
     ignore_keys(folder)
     kept = differences(folder)
@@ -142,11 +141,6 @@ def _upgrade(folder: Path, as_json: bool) -> None:
 
 def _convert_walkthrough(folder: Path, conf: Path) -> tuple[Path, str]:
     """Convert the walkthrough's settings, and return the new parameter file's path and text."""
-    from swarmbook.base.inputs import BadInput, read_input
-    from swarmbook.params import load_params
-    from swarmbook.params.kinds import suggest_node_name
-    from swarmbook.params.walkthrough import convert_settings, render_params
-
     name = suggest_node_name(conf.stem) or "swarm"
     file = Path("params", f"{name}.yaml")
     if (folder / file).exists():

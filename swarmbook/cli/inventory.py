@@ -16,6 +16,7 @@ from swarmbook.params import Params, mistakes_in
 from swarmbook.params.kinds import suggest_node_name
 from swarmbook.ssh.config_parser import read_host_config
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.ssh.keys import derive_public_key, find_public_key
 
 
 @click.command(epilog=example("swarmbook hosts --from inventory.ini --only database"))
@@ -107,8 +108,6 @@ def _ansible_inventory(params: Params) -> str:
 
 def _user_data(params: Params) -> str:
     """Return user data that authorizes the key for the configured users, with sudo for those other than root."""
-    from swarmbook.ssh.keys import derive_public_key, find_public_key
-
     file = home() / Path(params.ssh_key_file).expanduser() if params.ssh_key_file else Cluster(params.cluster).key_file
     if not file.is_file():
         raise UsageError(

@@ -48,6 +48,7 @@ from swarmbook.params import Params, params_from_record
 from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.phases.restore.step import plan_replay, unreachable_target_error
 
 _FILE_PATH = click.Path(dir_okay=False, path_type=Path)
 _kit_argument = click.argument("file", type=_FILE_PATH, metavar="KIT")
@@ -167,8 +168,6 @@ def _checked_target(params: Params, original: str) -> str:
                 next=f"repeat the command with -p {option}",
             )
         if params.restore_to:
-            from swarmbook.phases.restore.step import plan_replay, unreachable_target_error
-
             target = parse_target(params.restore_to)
             plan = plan_replay(book, target, contents, owner)
             if isinstance(plan, Refusal):
@@ -188,8 +187,6 @@ def _end_of_archive(backup: Snapshot, contents: Contents, repository: str = "") 
         OutOfOrder: The archive has commits that the backup lacks, but they are dated before it. Either a clock was
             wrong, or the cluster discarded those commits.
     """
-    from swarmbook.phases.restore.step import unreachable_target_error
-
     segments = contents.segments
     coverage = next(iter(coverage_of([backup], segments, backup.owner)), None)
     if coverage is None:

@@ -13,6 +13,7 @@ from swarmbook.cli.completion import node_names
 from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params, load_params
+lazy from swarmbook.components.preconditions import require_lab
 
 _FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
@@ -52,8 +53,6 @@ def drill(params: Params, fault: str | None, seed: int | None, route: str | None
     The drill requires the endpoint, which is the proxy that routes all writes to one member. To deploy the endpoint,
     set `with_endpoint: true` and run `swarmbook run PARAMS`.
     """
-    from swarmbook.components.preconditions import require_lab
-
     require_lab(params)
     require_machines(params, "drill")
     given = {"drill_fault": fault, "drill_seed": seed, "use_route": route}

@@ -4,6 +4,7 @@ import json
 import sys
 import time
 from importlib.resources import files
+lazy from dataclasses import asdict
 
 import click
 
@@ -11,6 +12,12 @@ from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.text import format_count
 from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
 from swarmbook.params import Params
+lazy from swarmbook.components.monitoring.alertmanager import send_test_alert
+lazy from swarmbook.components.monitoring.api import PORT, locate_prometheus
+lazy from swarmbook.components.monitoring.api import prometheus as connect
+lazy from swarmbook.components.monitoring.silences import silence
+lazy from swarmbook.diagnosis.metrics import metrics_of, render_prometheus_text
+lazy from swarmbook.model.checks import CheckTable
 
 
 @click.command(epilog=example("swarmbook metrics params/lab.yaml > /var/lib/prometheus/node-exporter/swarmbook.prom"))
@@ -23,8 +30,6 @@ def metrics(params: Params, as_json: bool) -> None:
     metrics are collected over SSH, so no Prometheus server is required. For an unreachable node, swarmbook_node_up is
     0.
     """
-    from swarmbook.diagnosis.metrics import metrics_of, render_prometheus_text
-
     require_machines(params, "metrics")
     with open_book(params) as book:
         samples = metrics_of(book)
@@ -52,12 +57,6 @@ def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None
 
     Exits with code 1 if any alert is firing, or if a test alert is not delivered.
     """
-    from dataclasses import asdict
-
-    from swarmbook.components.monitoring.alertmanager import send_test_alert
-    from swarmbook.components.monitoring.api import prometheus as connect
-    from swarmbook.model.checks import CheckTable
-
     if test and silence is not None:
         raise click.UsageError("--test and --silence cannot be combined")
     require_machines(params, "alerts")
@@ -79,8 +78,6 @@ def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None
 
 
 def _set_silence(params: Params, minutes: int, as_json: bool) -> None:
-    from swarmbook.components.monitoring.silences import silence
-
     with open_book(params) as book:
         failed = silence(book, "manual", 60 * minutes)
     if len(failed) == len(params.nodes):
@@ -106,8 +103,6 @@ def prometheus(params: Params) -> None:
     Runs until you press Ctrl-C. Requires monitoring. To deploy monitoring, set `with_watch: true` and run
     `swarmbook run PARAMS`.
     """
-    from swarmbook.components.monitoring.api import PORT, locate_prometheus
-
     require_machines(params, "prometheus")
     with open_book(params) as book:
         node, address = locate_prometheus(book)

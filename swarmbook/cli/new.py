@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 import click
+lazy from nbformat import v4, writes
 
 from swarmbook.base.errors import UsageError
 from swarmbook.base.text import shell_quoted
@@ -39,8 +40,6 @@ def new(name: str, as_json: bool) -> None:
     The notebook is saved in notebooks/ with the next free number from 40 to 89, such as notebooks/40_NAME.ipynb. If
     NAME ends in .ipynb, the notebook is saved at exactly that path.
     """
-    from nbformat import v4, writes
-
     cluster = "servers" if has_only_runbooks(home()) else "lab"
     path = Path(name) if name.endswith(".ipynb") else _numbered_path(name)
     notebook = v4.new_notebook(

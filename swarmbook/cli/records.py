@@ -13,6 +13,19 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, json_option, say, terminal_width
 from swarmbook.model.rundir import home
+lazy from swarmbook.model.ledger import FILE as LEDGER_FILE
+lazy from swarmbook.record.audit import audit as audit_run
+lazy from swarmbook.record.audit_all import audit_all
+lazy from swarmbook.record.diff import compare_folders
+lazy from swarmbook.record.index import write_index
+lazy from swarmbook.record.manifest import FILE
+lazy from swarmbook.record.mismatch import EXIT_UNTRUSTED
+lazy from swarmbook.record.past_runs import VERIFIED, read_past_runs
+lazy from swarmbook.record.past_runs_table import past_runs_csv, past_runs_html, past_runs_table
+lazy from swarmbook.record.report import write_report
+lazy from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders
+lazy from swarmbook.record.store import downloaded_runs, is_store_url
+lazy from swarmbook.record.trust import remember_signer
 
 if TYPE_CHECKING:
     from swarmbook.record.audit import Report
@@ -30,8 +43,6 @@ class _RunLocation(click.Path):
     """
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        from swarmbook.record.store import downloaded_runs, is_store_url
-
         if ctx is not None and isinstance(value, str) and is_store_url(value):
             ctx.meta[_FETCHED_ADDRESS_KEY] = value
             return ctx.with_resource(downloaded_runs(value))
@@ -62,13 +73,6 @@ def report(run: Path, before: Path | None, out: Path | None, as_json: bool) -> N
 
     Also updates the index of the cluster's runs. The report is a single, self-contained file.
     """
-    from swarmbook.record.audit import audit as audit_run
-    from swarmbook.record.index import write_index
-    from swarmbook.record.manifest import FILE
-    from swarmbook.record.mismatch import EXIT_UNTRUSTED
-    from swarmbook.record.report import write_report
-    from swarmbook.record.runs import RUN_FOLDER_NAME
-
     address = click.get_current_context().meta.get(_FETCHED_ADDRESS_KEY)
     if address and out is None:
         raise UsageError(
@@ -139,15 +143,8 @@ def audit(
     Exit codes: 0 intact and signed by an allowed signer, 1 verification failed, 2 not a run directory, 3 ssh-keygen is
     not installed, 4 intact but not trusted (there is no allowed signers file to check it against).
     """
-    from swarmbook.model.ledger import FILE
-    from swarmbook.record.audit import audit as audit_run
-    from swarmbook.record.audit_all import audit_all
-    from swarmbook.record.mismatch import EXIT_UNTRUSTED
-    from swarmbook.record.runs import list_run_folders
-    from swarmbook.record.trust import remember_signer
-
     report: Report | AuditOfAllRuns
-    if not (folder / FILE).exists() and list_run_folders(folder):
+    if not (folder / LEDGER_FILE).exists() and list_run_folders(folder):
         if run or remember:
             raise UsageError(
                 "--run and --remember apply to a single run only",
@@ -178,8 +175,6 @@ def diff(before: Path, after: Path, as_json: bool) -> None:
 
     Exits with code 1 if the runs differ.
     """
-    from swarmbook.record.diff import compare_folders
-
     comparison = compare_folders(before, after)
     say(json.dumps(comparison.to_json(), indent=2) if as_json else comparison.to_text())
     sys.exit(comparison.exit_code)
@@ -203,9 +198,6 @@ def history(since: str, until: str, allowed_signers: str | None, runs: str, out:
     Lists the runs of all clusters and notebooks in the project, and audits each record. Exits with code 1 unless every
     listed record is verified.
     """
-    from swarmbook.record.past_runs import VERIFIED, read_past_runs
-    from swarmbook.record.past_runs_table import past_runs_csv, past_runs_html, past_runs_table
-
     if out is not None and out.suffix.lower() not in (".csv", ".html"):
         raise UsageError("the output format is unknown", where=str(out), next="use a name that ends in .csv or .html")
     entries = read_past_runs(home(), since=since, until=until, signers=allowed_signers, store=runs)

@@ -46,6 +46,14 @@ from swarmbook.model.rundir import home
 from swarmbook.params import Params
 from swarmbook.render.changes import plan_text
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.cli.output_path import check_output_usage, run_with_output
+lazy from swarmbook.diagnosis.production import Facts, assess, report
+lazy from swarmbook.record.approval_file import Limits, parse_expiry
+lazy from swarmbook.record.approvals import sign_approval
+lazy from swarmbook.record.resume import read_run_to_resume
+lazy from swarmbook.record.review import describe_inputs, sources_to_review
+lazy from swarmbook.record.signing import CannotSign, SigningKey
+lazy from swarmbook.record.trust import SIGNATURE_SUFFIX, sign_plan
 
 _BUILD_NOTEBOOK_CHOICE = click.Choice(BUILD_NOTEBOOKS)
 _from_option = click.option(
@@ -160,8 +168,6 @@ def run(
     stored parameters only from a trusted file, such as a file signed with a trusted key. For the full rules, run
     `swarmbook explain record-not-believed`.
     """
-    from swarmbook.cli.output_path import check_output_usage, run_with_output
-
     if runs:
         address = runs if ":" in runs else f"file://{Path(runs).expanduser().absolute()}"
         if plan_file and not path:
@@ -191,8 +197,6 @@ def run(
 
 
 def _stored_notebooks(plan_file: Path | None, resume: Path) -> list[str]:
-    from swarmbook.record.resume import read_run_to_resume
-
     names = read_plan(plan_file).order if plan_file else read_run_to_resume(resume).chapters
     return [name if name.isdigit() else str(home() / name) for name in names]
 
@@ -241,8 +245,6 @@ def plan(
     Lists the changes by notebook and host, and prints the plan's SHA-256 checksum (digest). To apply exactly this plan
     without a prompt, pass the checksum to `swarmbook run PARAMS --approve DIGEST`.
     """
-    from swarmbook.record.review import describe_inputs
-
     warn_about_secrets(params, only)
     made = api.plan(params, only=only, first=first, last=last, command=command)
     if out is not None:
@@ -256,9 +258,6 @@ def plan(
 
 def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
     """Sign the plan file if a signing key is available."""
-    from swarmbook.record.signing import CannotSign, SigningKey
-    from swarmbook.record.trust import SIGNATURE_SUFFIX, sign_plan
-
     # Remove the signature of any earlier plan that had this file name.
     file.with_name(file.name + SIGNATURE_SUFFIX).unlink(missing_ok=True)
     signing = SigningKey(cluster, key)
@@ -294,11 +293,6 @@ def approve(
     no access to the cluster. `swarmbook run --plan PLAN` copies the signature into the run record, where `swarmbook
     audit` checks it.
     """
-    from swarmbook.record.approval_file import Limits, parse_expiry
-    from swarmbook.record.approvals import sign_approval
-    from swarmbook.record.review import describe_inputs, sources_to_review
-    from swarmbook.record.signing import CannotSign, SigningKey
-
     limits = Limits(
         once=uuid.uuid4().hex if once else "",
         expires=None if expires is None else parse_expiry(expires, datetime.now(UTC)),
@@ -363,8 +357,6 @@ def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_js
 
 def _verify_production(params: Params, quiet: bool, as_json: bool, options: dict[str, Any]) -> int:
     """Verify the cluster, print the unmet requirements, and return the exit code."""
-    from swarmbook.diagnosis.production import Facts, assess, report
-
     require_machines(params, "verify")
     with contextlib.redirect_stdout(sys.stderr):
         verified = api.verify(params, quiet=quiet or as_json, **options)

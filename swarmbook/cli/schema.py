@@ -21,6 +21,7 @@ from swarmbook.cli.run import approval_options, record_options
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, params_from_record
 from swarmbook.params.overrides import parse_overrides
+lazy from swarmbook.phases.migrate.dump_import import dump_conflict_error
 
 
 def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> None:
@@ -88,8 +89,6 @@ def migrate(params: Params, **options: Any) -> None:
         options[name] = options[name] or overrides.get(name)
     dump = options["migrate_dump"] or params.migrate_dump
     if dump and (options["migrate_from"] or options["migrate_stage"] == "assess"):
-        from swarmbook.phases.migrate.dump_import import dump_conflict_error
-
         raise dump_conflict_error(dump)
     _run_notebook("migrate", params, options)
 

@@ -3,7 +3,6 @@
 import re
 import threading
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,17 +12,15 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_parameters
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
-
-if TYPE_CHECKING:
-    from swarmbook.providers.softlayer.simulator import Fault
-
+lazy from swarmbook.providers.lab.hosts import create_hosts, remove_hosts
+lazy from swarmbook.providers.softlayer.simulator import Fault
+lazy from swarmbook.providers.softlayer.simulator.auth import slcli_config_file
+lazy from swarmbook.providers.softlayer.simulator.service import configure_account, create_simulator
 
 _HEADER_PREFIX = "# REHEARSAL of "
 
 
 def _parse_faults(context: click.Context, option: click.Parameter, texts: tuple[str, ...]) -> list[Fault]:
-    from swarmbook.providers.softlayer.simulator import Fault
-
     try:
         return [Fault.parse(text) for text in texts]
     except ValueError as error:
@@ -72,8 +69,6 @@ def rehearse_command(
     The state of the simulated SoftLayer account is stored in rehearsal/. Remove the simulated instances with `swarmbook
     cancel`.
     """
-    from swarmbook.providers.softlayer.simulator.service import configure_account
-
     if path is None and not (faults or behave or serve or up is not None):
         raise UsageError(
             "nothing to rehearse",
@@ -131,9 +126,6 @@ def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
 
 
 def _serve_simulator(port: int) -> None:
-    from swarmbook.providers.softlayer.simulator.auth import slcli_config_file
-    from swarmbook.providers.softlayer.simulator.service import create_simulator
-
     service = create_simulator(home(), str(Params().lab_base_image), port)
     service.cloud.on_call = lambda call: say(f"{call.name}{f' {call.id}' if call.id is not None else ''}", err=True)
     with service, slcli_config_file(home(), service.xmlrpc, service.key) as file:
@@ -156,8 +148,6 @@ def lab_hosts(params: Params, down: bool) -> None:
     for each host in PARAMS, reachable only over SSH. Each host must use the address 127.0.0.1 and a different port. If
     ssh_key_file does not exist, a key is generated.
     """
-    from swarmbook.providers.lab.hosts import create_hosts, remove_hosts
-
     key = home() / Path(params.ssh_key_file).expanduser()
     is_new = not key.exists()
     try:

@@ -3,9 +3,9 @@
 import json
 import os
 import sys
-from typing import TYPE_CHECKING
 
 import click
+lazy import pymysql
 
 from swarmbook.base.errors import UsageError, WaitTimeout
 from swarmbook.base.terminal import write_data
@@ -22,9 +22,7 @@ from swarmbook.cli.common import (
 from swarmbook.cli.completion import node_names
 from swarmbook.cli.status import exec_openssh
 from swarmbook.params import Params
-
-if TYPE_CHECKING:
-    from swarmbook.components.galera.client import Client
+lazy from swarmbook.components.galera.client import Client
 
 #: The input is held in the member's memory while it runs.
 _MAX_INPUT_BYTES = 16 << 20
@@ -53,8 +51,6 @@ def sql(params: Params, statement: str | None, member: str | None, root: bool, a
 
     Exits with code 1 at the first SQL error.
     """
-    from swarmbook.components.galera.client import Client
-
     interactive = statement is None and sys.stdin.isatty()
     if interactive and as_json:
         raise UsageError("--json needs a statement", next='swarmbook sql PARAMS --json "SHOW TABLES"')
@@ -101,8 +97,6 @@ def _print_text(client: Client, statements: bytes) -> None:
 
 
 def _print_json(client: Client, statements: bytes) -> None:
-    import pymysql
-
     printed = False
     try:
         for rows in client.results(statements):

@@ -22,6 +22,25 @@ from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import home
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.base.catalog import catalog_entries
+lazy from swarmbook.diagnosis.inventory import open_inventory
+lazy from swarmbook.diagnosis.logs import collect, parse_since
+lazy from swarmbook.diagnosis.problem import exit_code_of
+lazy from swarmbook.diagnosis.report import status_report
+lazy from swarmbook.diagnosis.restorable import restorable_summary
+lazy from swarmbook.diagnosis.status import (
+    connection_instructions,
+    describe_set_aside_data,
+    name_readers,
+    status_table,
+    tunnel_command,
+)
+lazy from swarmbook.model.checks import Table
+lazy from swarmbook.model.corrections import describe_modes
+lazy from swarmbook.params import phase_params
+lazy from swarmbook.params.groups import parameters_by_topic
+lazy from swarmbook.phases import certificates
+lazy from swarmbook.record.runs import create_run_folder
 
 
 @click.command(epilog=example("swarmbook status params/lab.yaml --json"))
@@ -35,14 +54,6 @@ def status(params: Params, as_json: bool) -> None:
 
     Exits with code 1 if there is a problem, and 3 if a node is unreachable.
     """
-    from swarmbook.diagnosis.inventory import open_inventory
-    from swarmbook.diagnosis.problem import exit_code_of
-    from swarmbook.diagnosis.report import status_report
-    from swarmbook.diagnosis.restorable import restorable_summary
-    from swarmbook.diagnosis.status import connection_instructions, describe_set_aside_data, name_readers, status_table
-    from swarmbook.model.corrections import describe_modes
-    from swarmbook.phases import certificates
-
     require_machines(params, "status")
     with open_inventory(params) as book:
         report = status_report(book, params)
@@ -91,9 +102,6 @@ def logs(params: Params, nodes: tuple[str, ...], out: Path | None, since: str | 
 
     Exits with code 3 if a node is unreachable.
     """
-    from swarmbook.diagnosis.logs import collect, parse_since
-    from swarmbook.record.runs import create_run_folder
-
     start = parse_since(since) if since else None
     require_machines(params, "logs")
     book = open_book(params)
@@ -195,16 +203,12 @@ def ls(node: str | None, port: int | None, cluster: str | None, as_json: bool) -
 
     With NODE and PORT, prints the HOST:PORT address at which this computer can reach that port of the node.
     """
-    from swarmbook.model.checks import Table
-
     if node is not None:
         if port is None:
             raise UsageError("no port was given", wanted="a node and a port", next=f"swarmbook ls {node} 8501")
         selected = select_cluster(cluster, node)
         target = find_node(selected, node)
         if target.tunnelled(port):
-            from swarmbook.diagnosis.status import tunnel_command
-
             raise UsageError(
                 f"port {port} of {node} can only be reached through SSH",
                 wanted="an SSH tunnel, running in a separate terminal",
@@ -315,9 +319,6 @@ def show_params(word: str, as_json: bool) -> None:
 
     With WORD, lists the parameters whose name, description or topic contains it, and the notebooks that use them.
     """
-    from swarmbook.params import phase_params
-    from swarmbook.params.groups import parameters_by_topic
-
     topics = {name: topic for topic, names in parameters_by_topic().items() for name in names}
     readers = {number: phase_params(number) for number in PHASES}
     rows = {}
@@ -354,9 +355,6 @@ def explain(name: str | None, as_json: bool) -> None:
 
     NAME is an error code or the name of a known failure. Without NAME, lists all known failures.
     """
-    from swarmbook.base.catalog import catalog_entries
-    from swarmbook.model.checks import Table
-
     failures = {failure.name: failure for failure in catalog_entries()}
     name = (
         next((failure.name for failure in catalog_entries() if name in failure.codes), name)

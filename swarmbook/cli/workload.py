@@ -8,11 +8,18 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 import click
+lazy from tqdm import tqdm
 
 from swarmbook.api.preflight import register_secrets
 from swarmbook.cli.common import example, json_option, open_book, require_machines, say, terminal_width, with_parameters
 from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
+lazy from swarmbook.base.sanitize import sanitize_text
+lazy from swarmbook.components.workload.folder import workload_lock
+lazy from swarmbook.components.workload.run import drop_tables, figures_table, run_workload, verify_journals
+lazy from swarmbook.diagnosis.node_selection import select_nodes
+lazy from swarmbook.render.load import format_latency
+lazy from swarmbook.workload.figures import percentile, writer_changes
 
 if TYPE_CHECKING:
     from swarmbook.workload.tally import Counters
@@ -45,10 +52,6 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     If a check fails, the command keeps the tables and exits with code 1. The workload's log of its commits is stored in
     use/CLUSTER in the project directory.
     """
-    from swarmbook.components.workload.folder import workload_lock
-    from swarmbook.components.workload.run import drop_tables, figures_table, run_workload, verify_journals
-    from swarmbook.diagnosis.node_selection import select_nodes
-
     require_machines(params, "use")
     register_secrets(params)
     params = select_nodes(params, [PhaseId.WORKLOAD])
@@ -74,8 +77,6 @@ def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
 def _progress() -> Iterator[Callable[[Counters], None]]:
     """Yield a progress callback. On a terminal it updates one line; otherwise it prints a line periodically."""
     if sys.stderr.isatty():
-        from tqdm import tqdm
-
         with tqdm(total=0, bar_format="{desc}", file=sys.stderr, leave=True) as bar:
             yield lambda counters: bar.set_description_str(progress_line(counters))
         return
@@ -91,10 +92,6 @@ def _progress() -> Iterator[Callable[[Counters], None]]:
 
 def progress_line(counters: Counters) -> str:
     """Describe the workload's progress in one line."""
-    from swarmbook.base.sanitize import sanitize_text
-    from swarmbook.render.load import format_latency
-    from swarmbook.workload.figures import percentile, writer_changes
-
     since = max(0.0, counters.seconds - _WINDOW_S)
     recent = [commit.latency_s for commit in counters.commits if commit.elapsed_s >= since]
     idle_s = counters.seconds - (counters.commits[-1].elapsed_s if counters.commits else 0.0)

@@ -4,6 +4,7 @@ from swarmbook.book.book import Book
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder
 from swarmbook.state.billing import billing_notice, forget_orders
+lazy from swarmbook.base.terminal import say
 
 
 def report_machine_costs(book: Book, *, failed: bool) -> None:
@@ -18,7 +19,4 @@ def report_machine_costs(book: Book, *, failed: bool) -> None:
         if phase.database_available and phase.only_verifies:
             forget_orders(book.cluster)
     elif notice := billing_notice(book.cluster):
-        # Imported here, so that a notebook that succeeds need not import click.
-        from swarmbook.base.terminal import say
-
         say(notice, err=True)

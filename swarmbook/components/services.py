@@ -11,6 +11,7 @@ from swarmbook.book.book import Book
 from swarmbook.docker.api import Engine, connect
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, issue_operator_certificate
+lazy from swarmbook.components.galera.query import query
 
 if TYPE_CHECKING:
     import pandas
@@ -71,8 +72,6 @@ class ClusterServices:
         read_only: bool,
         unknown_effect: bool,
     ) -> pandas.DataFrame:
-        from swarmbook.components.galera.query import query
-
         return query(self._book, text, args, member, read_only=read_only, unknown_effect=unknown_effect)
 
     def close(self) -> None:

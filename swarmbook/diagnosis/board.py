@@ -11,6 +11,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
+lazy from IPython.display import display
+
 from swarmbook.base.markup import tag
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
@@ -242,8 +244,6 @@ def show_board(params: Params, cluster: Cluster) -> None:
     _boards.clear()
     if not is_interactive_kernel() or os.environ.get("SWARMBOOK_BOARD") == "off":
         return
-    from IPython.display import display
-
     handle: Any = display(
         {"text/plain": "querying the nodes", "text/html": "<p>querying the nodes</p>"}, raw=True, display_id=True
     )

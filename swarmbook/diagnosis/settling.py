@@ -6,6 +6,7 @@ from swarmbook.book.book import Book
 from swarmbook.diagnosis.node_selection import select_nodes
 from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
+lazy from swarmbook.phases.restore.target import settle_target
 
 
 def settle_params(params: Params, numbers: Sequence[str]) -> Params:
@@ -20,9 +21,6 @@ def settle_params(params: Params, numbers: Sequence[str]) -> Params:
 def settle_restore_target(params: Params, numbers: Sequence[str]) -> Params:
     """Return the parameters with a fixed restore target, if the notebooks restore."""
     for number in {PhaseId.RESTORE, PhaseId.RESTORE_COPY} & set(numbers):
-        # Import the phase only here, because every command imports this module.
-        from swarmbook.phases.restore.target import settle_target
-
         with Book(number, params) as book:
             params = params.model_copy(update={"restore_to": settle_target(book)})
     return params

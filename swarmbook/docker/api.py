@@ -12,6 +12,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+lazy import docker
+lazy import docker.credentials
+lazy import docker.errors
+lazy import docker.tls
+
 from swarmbook.base.calls import CallKind, log_call
 from swarmbook.base.catalog import code_for_message
 from swarmbook.base.codes import Code
@@ -26,6 +31,7 @@ from swarmbook.model.node import Endpoint
 from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
 from swarmbook.ssh.probe import number, understood
+lazy from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 
 if TYPE_CHECKING:
     from swarmbook.state.pki import Leaf
@@ -100,9 +106,6 @@ class Engine:
 
     @contextlib.contextmanager
     def _translated_errors(self, what: str) -> Iterator[None]:
-        import docker.credentials
-        import docker.errors
-
         try:
             yield
         except docker.errors.NotFound as error:
@@ -318,11 +321,6 @@ def connect(name: str, endpoint: Endpoint, ca_file: Path, operator: Leaf, timeou
     Raises:
         EngineUnavailable: The engine does not respond, or its certificate is not valid for this node and CA.
     """
-    import docker
-    import docker.tls
-
-    from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
-
     try:
         # Without a TLS configuration, docker-py accepts any certificate.
         tls = docker.tls.TLSConfig(ca_cert=str(ca_file), verify=True)
@@ -354,8 +352,6 @@ def local_engine() -> Engine | None:
 
     The variables that `swarmbook env` has set are ignored, because they select a node's engine.
     """
-    import docker
-
     try:
         client = docker.from_env(timeout=_LOCAL_TIMEOUT_S, environment=local_engine_environment())
         _record_calls(client, _LOCAL_ENGINE_NAME)

@@ -6,6 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+lazy import docker.types
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.sanitize import sanitize_text
@@ -259,8 +261,6 @@ class Containers:
         Raises:
             WorldError: Another network uses the subnet (``subnet-taken``).
         """
-        import docker.types
-
         pool = docker.types.IPAMConfig(pool_configs=[docker.types.IPAMPool(subnet=subnet)]) if subnet else None
         with self._engine.request(f"docker network create {name}"):
             created = self._api.create_network(name, driver="bridge", labels=dict(labels), ipam=pool)

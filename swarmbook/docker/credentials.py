@@ -3,6 +3,8 @@
 import shutil
 from typing import Any
 
+lazy import docker.utils.config
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.external_errors import describe_error
@@ -25,8 +27,6 @@ def _has_helper(name: str) -> bool:
 
 def client_config_error(what: str, error: Exception) -> EngineUnavailable:
     """Build the error for an SDK failure caused by the user's Docker configuration or credentials."""
-    import docker.utils.config
-
     file = docker.utils.config.find_config_file() or "~/.docker/config.json"
     return EngineUnavailable(
         f"{what}: the current user's Docker configuration or credentials cannot be used",

@@ -4,7 +4,9 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from itertools import zip_longest
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed
@@ -12,9 +14,6 @@ from swarmbook.base.markup import Markup, tag
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import format_count, format_hosts, natural_sort_key
-
-if TYPE_CHECKING:
-    import pandas
 
 __all__ = ["Check", "CheckTable", "Table", "alike", "equal"]
 
@@ -157,8 +156,6 @@ class Table:
 
         pandas is imported here because the import takes half a second and most kernels do not need it.
         """
-        import pandas
-
         return pandas.DataFrame(self.rows, columns=self.columns)
 
     def to_json(self) -> list[dict[str, str]]:

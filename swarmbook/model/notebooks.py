@@ -16,6 +16,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal
 
+lazy import nbformat
+lazy from IPython.core.inputtransformer2 import TransformerManager
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.files import read_when_saved
@@ -259,8 +262,6 @@ class UserNotebook:
         try:
             data = json.loads(read_when_saved(self.path))
             if "worksheets" in data:  # format 3, which papermill converts too
-                import nbformat
-
                 data = nbformat.reads(json.dumps(data), as_version=4)
             metadata = data.get("metadata", {})
             language = metadata.get("language_info", {}).get("name", "python")
@@ -473,8 +474,6 @@ def _parse(source: str) -> ast.Module | None:
 
 
 def _parse_ipython(source: str) -> ast.Module:
-    from IPython.core.inputtransformer2 import TransformerManager
-
     try:
         return parse_python(TransformerManager().transform_cell(source))
     except (tokenize.TokenError, RuntimeError) as error:

@@ -11,6 +11,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Literal, cast
 
+lazy import yaml
+
 from swarmbook.model.checks import Check, CheckTable
 
 Section = Literal["check", "value"]
@@ -21,8 +23,6 @@ _BUILT_IN_PACKAGES = ("swarmbook.phases.", "swarmbook.components.")
 @functools.cache
 def titles() -> dict[str, dict[str, Any]]:
     """Return the contents of ``released_checks.yaml``."""
-    import yaml
-
     # Prefer the faster C loader, because every kernel reads this file.
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     return dict(yaml.load(Path(__file__).with_name("released_checks.yaml").read_bytes(), loader))  # noqa: S506

@@ -5,10 +5,9 @@ byte could therefore block the caller forever.
 """
 
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    import requests
+lazy import requests
 
 #: The maximum response size in bytes. The largest legitimate response lists 100 nodes with their services, and is less
 #: than a tenth of this size.
@@ -28,7 +27,6 @@ def limit_responses(
         most: The maximum size of a response in bytes, after decompression.
         whole_s: The maximum time from its first byte to its last.
     """
-    import requests
 
     def read(response: requests.Response, **options: Any) -> None:
         if options.get("stream"):

@@ -6,6 +6,8 @@ import unicodedata
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+lazy from anyascii import anyascii
+
 from swarmbook.base.errors import ParameterError
 from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import PHASES
@@ -95,8 +97,6 @@ def _is_non_latin(character: str) -> bool:
 
 
 def _transliterated_name(stem: str) -> str:
-    from anyascii import anyascii
-
     # Different words can have the same transliteration.
     return _with_hash(suggest_node_name(anyascii(stem)), stem)
 

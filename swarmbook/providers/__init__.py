@@ -7,6 +7,10 @@ from swarmbook.book.book import Book
 from swarmbook.params import Params
 from swarmbook.providers.base import Provider
 from swarmbook.providers.softlayer.api import LOOPBACK_HOSTS
+lazy from swarmbook.providers.ec2.provider import Ec2Provider
+lazy from swarmbook.providers.generic.provider import GenericProvider
+lazy from swarmbook.providers.lab.provider import LabProvider
+lazy from swarmbook.providers.softlayer.provider import SoftLayerProvider
 
 __all__ = ["Provider", "costs_money", "provider_for", "uses_simulator"]
 
@@ -27,19 +31,11 @@ def uses_simulator(params: Params) -> bool:
 def provider_for(book: Book) -> Provider:
     """Return the provider that the parameters select."""
     if book.params.provider == "lab":
-        from swarmbook.providers.lab.provider import LabProvider
-
         return LabProvider(book)
     if book.params.provider == "generic":
-        from swarmbook.providers.generic.provider import GenericProvider
-
         return GenericProvider(book)
     if book.params.provider == "softlayer":
-        from swarmbook.providers.softlayer.provider import SoftLayerProvider
-
         return SoftLayerProvider(book)
     if book.params.provider == "ec2":
-        from swarmbook.providers.ec2.provider import Ec2Provider
-
         return Ec2Provider(book)
     raise UsageError(f"unknown provider: {book.params.provider}", next="swarmbook params")

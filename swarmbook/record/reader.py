@@ -21,6 +21,7 @@ from swarmbook.model.record import Approved, Failure, HeldPlan, Link, Record
 from swarmbook.model.registry import CUSTOM_CELL_ID, PHASES
 from swarmbook.model.results import Counts, NotebookRecord, RecordedChange, StepRecord, read_check, sent_requests
 from swarmbook.model.transcript import Command
+lazy from swarmbook.record.notebooks import read_executed_notebook, recorded_steps
 
 __all__ = ["SUMMARY", "from_chain", "read_record", "read_unbroken"]
 
@@ -431,8 +432,6 @@ def _with_notebooks(record: Record) -> Record:
     The notebooks supply each step's summary line, and the steps that were not reached. Without a ledger, all details
     come from the notebooks.
     """
-    from swarmbook.record.notebooks import read_executed_notebook, recorded_steps
-
     chapters: list[NotebookRecord] = []
     parameters: dict[str, Any] = {}
     python = ""

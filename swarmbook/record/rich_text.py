@@ -9,11 +9,14 @@ from urllib.parse import unquote
 from xml.etree import ElementTree
 
 import nh3
+lazy from latex2mathml.converter import convert_to_element
+lazy from markdown_it import MarkdownIt
+lazy from mdit_py_plugins.amsmath import amsmath_plugin
+lazy from mdit_py_plugins.dollarmath import dollarmath_plugin
 
 from swarmbook.base.markup import Markup, tag
 
 if TYPE_CHECKING:
-    from markdown_it import MarkdownIt
     from markdown_it.rules_block import StateBlock
     from markdown_it.token import Token
 
@@ -95,11 +98,6 @@ def latex_html(text: str) -> Markup:
 
 @cache
 def _markdown_parser() -> MarkdownIt:
-    # Import here, so that a notebook without Markdown does not wait for these modules.
-    from markdown_it import MarkdownIt
-    from mdit_py_plugins.amsmath import amsmath_plugin
-    from mdit_py_plugins.dollarmath import dollarmath_plugin
-
     parser = MarkdownIt("commonmark").enable(["table", "strikethrough"])
     parser.use(
         dollarmath_plugin,
@@ -121,8 +119,6 @@ def _opens_formula(state: StateBlock, line: int, end: int, silent: bool) -> bool
 
 
 def _formula_html(latex: str, *, block: bool) -> str:
-    from latex2mathml.converter import convert_to_element
-
     # The converter lays out only `align` as a table.
     supported = re.sub(r"(\\begin|\\end)\{(aligned|eqnarray\*?)\}", r"\1{align*}", latex)
     try:

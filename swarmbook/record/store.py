@@ -11,6 +11,8 @@ from concurrent.futures import Future, wait
 from pathlib import Path
 from typing import Any
 
+lazy from fsspec.core import url_to_fs
+
 from swarmbook.base.errors import UsageError
 from swarmbook.base.external_errors import describe_error
 from swarmbook.base.text import format_count, shell_quoted
@@ -202,8 +204,6 @@ def _remove_incomplete_uploads(download: Path) -> None:
 
 
 def _open_store(address: str) -> tuple[Any, str]:
-    from fsspec.core import url_to_fs
-
     try:
         fs, root = url_to_fs(address)
     except ImportError as error:  # the message names the missing package

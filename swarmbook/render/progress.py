@@ -7,6 +7,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
+lazy from IPython.display import display
+
 from swarmbook.base import activity
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
@@ -45,8 +47,6 @@ class Progress:
                 return
             self._shown = text
             if running_shell() is not None:
-                from IPython.display import display
-
                 data = {"text/plain": mask(sanitize_text(text))}
                 if self._handle is None:
                     self._handle = display(data, raw=True, display_id=True)

@@ -4,6 +4,8 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
+lazy import ipywidgets as w
+
 from swarmbook.base.markup import join_markup, tag
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import format_count
@@ -37,8 +39,6 @@ def confirm_box(word: str, things: Sequence[str], on_confirm: Callable[[], None]
     Returns:
         The widget, with the attributes ``word``, ``button`` and ``status``.
     """
-    import ipywidgets as w
-
     heading = "Confirm this order" if word == "ORDER" else "Confirm these permanent changes"
     rows = join_markup(tag("li", mask(thing)) for thing in things)
     field = w.Text(placeholder=f"type {word}", description="Confirm:", continuous_update=True)

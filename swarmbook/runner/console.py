@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
+lazy from tqdm import tqdm
+
 from swarmbook.base.hints import insert_params_file, insert_program
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
@@ -59,8 +61,6 @@ class Console:
         self._label_width = max((len(f"{number} {name}") for number, name in chapters), default=0)
         self._last_output = time.monotonic()
         if self.tty and not self.quiet and steps:
-            from tqdm import tqdm
-
             form = "{desc}|{bar}| {n_fmt}/{total_fmt} steps {elapsed} {postfix}"
             self._bar = tqdm(total=steps, file=self.stream, leave=False, dynamic_ncols=True, bar_format=form)
 

@@ -16,6 +16,7 @@ import threading
 import time
 from collections.abc import Mapping
 from pathlib import Path
+lazy import asyncio
 
 _SERVER_SCRIPT = (
     "import sys; sys.path = [p for p in sys.path if p]; from swarmbook.runner.fork_server import serve; serve({})"
@@ -153,8 +154,6 @@ class ForkedProcess:
         Raises:
             OSError: The server exited, or did not fork in time.
         """
-        import asyncio
-
         deadline = time.monotonic() + _FORK_TIMEOUT_S
         while not self.pid:
             if time.monotonic() > deadline:

@@ -12,6 +12,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+lazy from papermill.iorw import papermill_io
+lazy from papermill.parameterize import add_builtin_parameters
+lazy from papermill.utils import nb_kernel_name, nb_language
+lazy from tqdm.auto import tqdm
+
 from swarmbook.base.errors import UsageError
 from swarmbook.base.process import blocked_imports
 from swarmbook.model.states import COMPLETED
@@ -35,8 +40,6 @@ def format_path(template: str, values: Mapping[str, Any]) -> str:
         UsageError: A placeholder is malformed, or names no given parameter.
     """
     register()
-    from papermill.parameterize import add_builtin_parameters
-
     try:
         return template.format(**add_builtin_parameters(values))
     except (LookupError, ValueError, AttributeError, TypeError) as error:
@@ -57,14 +60,10 @@ class SwarmbookEngine:
 
     @classmethod
     def nb_kernel_name(cls, nb: Any, name: str | None = None) -> str:
-        from papermill.utils import nb_kernel_name
-
         return str(nb_kernel_name(nb, name))
 
     @classmethod
     def nb_language(cls, nb: Any, language: str | None = None) -> str:
-        from papermill.utils import nb_language
-
         return str(nb_language(nb, language))
 
     @classmethod
@@ -185,8 +184,6 @@ def _local_path(save_path: str | os.PathLike[str] | None, output_path: str | Non
         return Path(save_path).absolute()
     if output_path is None or output_path == "-" or "://" in output_path:
         return None  # papermill itself writes to standard output or a URL, once, at the end
-    from papermill.iorw import papermill_io
-
     # Resolve a relative path against the original working directory. papermill saves that directory before it switches
     # to the one in its ``cwd`` argument.
     return Path(getattr(papermill_io.get_handler(output_path), "_cwd", None) or os.getcwd(), output_path)
@@ -196,8 +193,6 @@ class _ProgressBar(Listener):
     """Shows papermill's own progress bar when ``papermill --engine swarmbook`` runs on a terminal."""
 
     def __init__(self, total: int, options: Mapping[str, Any]) -> None:
-        from tqdm.auto import tqdm
-
         self.bar = tqdm(**{"total": total, "unit": "cell", "desc": "Executing", **options})
 
     def cell_finished(self, cell: Any, index: int, total: int, status: str, seconds: float) -> None:

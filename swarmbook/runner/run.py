@@ -13,6 +13,9 @@ from pathlib import Path
 from typing import Any, Protocol
 
 import nbformat
+lazy from papermill import execute_notebook
+lazy from papermill.exceptions import PapermillExecutionError
+lazy from papermill.translators import translate_parameters
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import ERROR_MIME, Interrupted, SwarmbookError, UsageError, exit_code_for
@@ -60,6 +63,11 @@ from swarmbook.runner.kernels import DEFAULT_KERNEL, WARM_UP_SCRIPT, Kernel, Ker
 from swarmbook.runner.papermill_engine import register
 from swarmbook.runner.shared import SharedRunner
 from swarmbook.runner.stop import StopSignals
+lazy from swarmbook.record.index import update_indexes
+lazy from swarmbook.record.notebook_page import write_notebooks
+lazy from swarmbook.record.report import write_report
+lazy from swarmbook.record.runs import RUN_FOLDER_NAME
+lazy from swarmbook.record.sections import SIGNATURE_PENDING
 
 
 class ExampleAdapter(Protocol):
@@ -335,10 +343,6 @@ def seal_run(result: RunResult, evidence: RunRecorder, console: Console, *, in_b
 
 def _write_reports(evidence: RunRecorder, console: Console) -> None:
     """Write the notebook pages and the report. The run's result does not depend on these files."""
-    from swarmbook.record.notebook_page import write_notebooks
-    from swarmbook.record.report import write_report
-    from swarmbook.record.sections import SIGNATURE_PENDING
-
     folder = evidence.folder
     try:
         write_notebooks(folder)
@@ -354,9 +358,6 @@ def _write_reports(evidence: RunRecorder, console: Console) -> None:
 
 
 def _update_indexes(folder: Path, console: Console) -> None:
-    from swarmbook.record.index import update_indexes
-    from swarmbook.record.runs import RUN_FOLDER_NAME
-
     try:
         if RUN_FOLDER_NAME.fullmatch(folder.name):
             update_indexes(folder.parent)
@@ -394,8 +395,6 @@ def _injected_parameters(chapter: NotebookJob, cluster: str) -> dict[str, Any]:
 
 def _secret_code(job: NotebookJob) -> str:
     """Return the code that assigns a plain notebook's secrets, in the notebook's language."""
-    from papermill.translators import translate_parameters
-
     if job.own is None or not job.secrets:
         return ""
     values = {secret.name: secret.reveal() for secret in job.secrets}
@@ -414,9 +413,6 @@ def _execute(
     evidence: RunRecorder,
     log_output: Callable[[str], None] | None,
 ) -> tuple[NotebookRecord, int]:
-    from papermill import execute_notebook
-    from papermill.exceptions import PapermillExecutionError
-
     logging.getLogger("papermill").addHandler(logging.NullHandler())
     steps = _StepListener(chapter, console, evidence, RunFolder(folder))
     target = folder / chapter.notebook

@@ -6,8 +6,11 @@ import platform
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+lazy from papermill.iorw import local_file_io_cwd
+
 from swarmbook.runner.forks import ForkServer, fork_server
 from swarmbook.runner.stop import StopSignals
+lazy from swarmbook.runner.papermill_engine import register
 
 
 @dataclass(frozen=True)
@@ -25,11 +28,7 @@ class SharedRunner:
 @contextlib.contextmanager
 def shared_runner() -> Iterator[SharedRunner]:
     """Provide the shared resources. Call this in the main thread, which alone receives signals."""
-    from swarmbook.runner.papermill_engine import register
-
     register()
-    from papermill.iorw import local_file_io_cwd
-
     # papermill saves and restores a global directory around each notebook, and threads can restore it out of order.
     with local_file_io_cwd(), StopSignals() as stop, contextlib.closing(fork_server(os.environ)) as forks:
         yield SharedRunner(stop, forks if platform.system() == "Linux" else None)

@@ -14,6 +14,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+lazy import fabric
+lazy import paramiko
+
 from swarmbook.base.activity import doing
 from swarmbook.base.calls import CallKind, timed_call
 from swarmbook.base.codes import Code
@@ -172,9 +175,6 @@ class Host:
             return self._log_in(name, endpoint=endpoint, keys=keys, gateway=gateway, where=where)
 
     def _log_in(self, name: str, endpoint: Endpoint, keys: KeySequence, gateway: Any, where: str) -> Any:
-        import fabric
-        import paramiko
-
         user = keys.user
         connect_s = self._connect_timeout_s or scaled(_CONNECT_TIMEOUT_S, self.timeout_s)
         connection = fabric.Connection(
@@ -567,8 +567,6 @@ def transport(sock: Any, *args: Any, **kwargs: Any) -> Any:
     It prefers AES-GCM, which makes streams a third faster and uses a third less CPU. It also sets TCP_NODELAY, without
     which a command takes 48 ms instead of 12 ms. Both were measured.
     """
-    import paramiko
-
     if isinstance(sock, socket.socket):
         with contextlib.suppress(OSError):  # if the socket is already closed, the handshake reports it
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -11,6 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+lazy import paramiko
+lazy from paramiko.agent import AgentSSH
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.external_errors import describe_error, is_external
@@ -76,7 +79,6 @@ def list_agent_keys(agent: str) -> list[AgentKey]:
 @contextlib.contextmanager
 def _agent_keys(agent: str) -> Iterator[Sequence[Any]]:
     """Yield an agent's keys, which can sign until the context exits."""
-    from paramiko.agent import AgentSSH
 
     class SocketAgent(AgentSSH):  # type: ignore[misc]  # paramiko's Agent can use only SSH_AUTH_SOCK
         def __init__(self, connection: socket.socket) -> None:
@@ -136,8 +138,6 @@ class KeySequence:
             FileNotFoundError: A key file is missing.
             WorldError: An agent is unavailable or no longer has the key.
         """
-        import paramiko
-
         refused: Exception = paramiko.AuthenticationException("no key")
         with contextlib.ExitStack() as stack:
             agents: dict[str, dict[str, Any]] = {}
@@ -169,8 +169,6 @@ class KeySequence:
         raise refused
 
     def _key(self, identity: Identity, agents: dict[str, dict[str, Any]], stack: contextlib.ExitStack) -> Any:
-        import paramiko
-
         if not identity.public:
             return paramiko.PKey.from_path(Path(identity.file) if identity.file else self.cluster_key_file)
         if identity.agent not in agents:

@@ -9,6 +9,12 @@ import socket
 from pathlib import Path
 from typing import Any
 
+lazy import paramiko
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives import serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ed25519
+lazy from paramiko.hostkeys import HostKeyEntry, HostKeys
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, UsageError
 from swarmbook.base.external_errors import is_external
@@ -31,9 +37,6 @@ def read_private_key(path: Path) -> Any:
     Raises:
         UsageError: The file is missing, is not a private key, or requires a passphrase.
     """
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization
-
     try:
         data = path.expanduser().read_bytes()
     except OSError as error:
@@ -95,16 +98,12 @@ def find_public_key(path: Path) -> str:
 
 def derive_public_key(path: Path) -> str:
     """Return a private key's public key in ``authorized_keys`` format, without a comment."""
-    from cryptography.hazmat.primitives import serialization
-
     public = read_private_key(path).public_key()
     return bytes(public.public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)).decode()
 
 
 def import_key(source: Path, target: Path, comment: str) -> None:
     """Copy a private key into the cluster's folder, and write its public key next to it."""
-    from cryptography.hazmat.primitives import serialization
-
     private = read_private_key(source).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption()
     )
@@ -116,9 +115,6 @@ def generate_key(path: Path, comment: str) -> bool:
     """Generate an ed25519 key unless the file exists, and return whether one was generated."""
     if path.exists():
         return False
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric import ed25519
-
     key = ed25519.Ed25519PrivateKey.generate()
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH).decode()
     write_atomic(path.with_suffix(".pub"), f"{public} {comment}\n")
@@ -155,8 +151,6 @@ def scan_host_key(endpoint: Endpoint, timeout_s: float = 10, *, by: Any = None) 
         HostUnreachable: Nothing responds, or the server does not speak SSH.
         LoginRefused: The jump host does not allow forwarding.
     """
-    import paramiko
-
     # Silence paramiko, which logs a traceback for each refused handshake.
     logging.getLogger("paramiko.transport").setLevel(logging.CRITICAL)
     try:
@@ -203,8 +197,6 @@ def load_pinned_keys(client: Any, file: Path, endpoint: Endpoint) -> None:
         OSError: The file cannot be read.
         paramiko.SSHException: A line for this address has an invalid key.
     """
-    from paramiko.hostkeys import HostKeyEntry, HostKeys
-
     name = known_name(endpoint)
     for line in map(str.strip, file.read_text("utf-8").splitlines()):
         names = line.partition(" ")[0].split(",")
@@ -217,8 +209,6 @@ def load_pinned_keys(client: Any, file: Path, endpoint: Endpoint) -> None:
 
 def is_forwarding_prohibited(error: Exception) -> bool:
     """Tell whether a forwarding error means that the server forbids forwarding, as opposed to a closed target port."""
-    import paramiko
-
     return isinstance(error, paramiko.ChannelException) and error.code == _FORWARDING_PROHIBITED
 
 

@@ -18,6 +18,8 @@ from swarmbook.components.galera.sql import address_of, application_password
 from swarmbook.net.sql import Connection, Content, Recording, connect_through_stream
 from swarmbook.ssh.channel import CommandStreams, Output, Sink
 from swarmbook.ssh.commands import Script, sh
+lazy from swarmbook.net.tls import FixedHostnameContext
+lazy from swarmbook.state.pki import Purpose
 
 #: Reads the password and the statements from standard input. The client starts only when the input is complete, because
 #: it would execute a statement that a lost connection has truncated.
@@ -118,9 +120,6 @@ class Client:
 
     @contextlib.contextmanager
     def _connect(self) -> Iterator[Any]:
-        from swarmbook.net.tls import FixedHostnameContext
-        from swarmbook.state.pki import Purpose
-
         params = self._book.params
         options: dict[str, Any] = {
             "autocommit": True,

@@ -28,6 +28,8 @@ from swarmbook.net.sql import Connection, Content, Recording
 from swarmbook.params.accounts import password_name
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
+lazy from swarmbook.net.tls import FixedHostnameContext
+lazy from swarmbook.state.pki import Purpose, issue_operator_certificate
 
 #: The account that swarmbook uses for verification.
 VERIFIER = "swarmbook"
@@ -52,10 +54,6 @@ def connect(
         OutOfOrder: The service has not been deployed.
         WorldError: The container is not running, or the login fails.
     """
-    # `swarmbook sql` starts sooner without these modules.
-    from swarmbook.net.tls import FixedHostnameContext
-    from swarmbook.state.pki import Purpose, issue_operator_certificate
-
     server_name = endpoint_name(book.params, endpoint) if endpoint else member_name(book.params, name)
     # Look up the address first. If phase 07 has not run, the lookup fails before a CA is created.
     address = at or address_of(book, name, endpoint)

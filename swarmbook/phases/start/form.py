@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+lazy import ipywidgets as w
 
 from swarmbook.base.files import write_atomic
 from swarmbook.base.inputs import read_input
@@ -73,8 +74,6 @@ class ParamsForm:
     """
 
     def __init__(self, path: Path, root: Path) -> None:
-        import ipywidgets as w
-
         self.path = path
         self.root = root
         values = load_params(path).model_dump() if path.exists() else Params().model_dump()
@@ -96,8 +95,6 @@ class ParamsForm:
         self.validate()
 
     def _row(self, name: str) -> Any:
-        import ipywidgets as w
-
         help = w.HTML(tag("span", Params.model_fields[name].description or "", style="opacity: 0.75"))
         return w.VBox([w.HBox([self.fields[name], help]), self.error_labels[name]])
 
@@ -139,8 +136,6 @@ class ParamsForm:
 
 
 def _input_widget(name: str, value: Any) -> Any:
-    import ipywidgets as w
-
     annotation = Params.model_fields[name].annotation
     style = {
         "style": {"description_width": "12em"},

@@ -16,6 +16,11 @@ from types import SimpleNamespace
 from typing import Any
 from urllib.parse import urlsplit
 
+lazy from libcloud.common.exceptions import BaseHTTPError
+lazy from libcloud.common.types import LibcloudError, MalformedResponseError
+lazy from libcloud.compute.drivers.ec2 import NAMESPACE, EC2NodeDriver, EC2Response, IdempotentParamError
+lazy from libcloud.pricing import get_size_price
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.external_errors import is_external
@@ -74,8 +79,6 @@ def list_price(type: str, region: str) -> float:
 
     The EC2 API reports no prices.
     """
-    from libcloud.pricing import get_size_price
-
     return float(get_size_price("compute", "ec2_linux", type, region) or 0)
 
 
@@ -118,8 +121,6 @@ class Ec2Api:
 
         A libcloud connection holds per-request state, and several threads make calls concurrently.
         """
-        from libcloud.compute.drivers.ec2 import EC2NodeDriver
-
         host = self._address.hostname or ""
         driver = EC2NodeDriver(
             self._credentials.key,
@@ -490,7 +491,6 @@ def _response_class() -> type:
 
     These services use a different XML namespace than Amazon, or declare it in different places.
     """
-    from libcloud.compute.drivers.ec2 import NAMESPACE, EC2Response
 
     class Response(EC2Response):  # type: ignore[misc]
         body: Any
@@ -563,17 +563,10 @@ def _is_rate_limited(error: Exception) -> bool:
 
 def _is_api_error(error: Exception) -> bool:
     """Tell whether the error is an API response. Other errors may occur after EC2 has accepted the call."""
-    from libcloud.common.exceptions import BaseHTTPError
-    from libcloud.common.types import LibcloudError
-
     return isinstance(error, (BaseHTTPError, LibcloudError))
 
 
 def _outcome_unknown(error: Exception) -> bool:
-    from libcloud.common.exceptions import BaseHTTPError
-    from libcloud.common.types import LibcloudError, MalformedResponseError
-    from libcloud.compute.drivers.ec2 import IdempotentParamError
-
     if isinstance(error, BaseHTTPError):
         # EC2 also returns 500 when it has no capacity for an instance, which is a definite rejection.
         return _http_status(error) >= 500 and not _error_code(error).startswith(("Insufficient", *_RATE_LIMIT_ERRORS))

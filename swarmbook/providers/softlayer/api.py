@@ -15,6 +15,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
+lazy import SoftLayer
+lazy from SoftLayer import auth, config, consts, exceptions, transports
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OrderUncertain, ProviderError, UsageError
 from swarmbook.base.external_errors import is_external
@@ -55,9 +58,6 @@ class SoftLayerApi:
         timeout_s: float = 60,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
-        import SoftLayer
-        from SoftLayer import auth, config, consts, transports
-
         settings = config.get_client_settings()
         # Use XML-RPC. Over REST, the client drops error codes, so a rejection looks like a server failure.
         self.endpoint = (endpoint or settings.get("endpoint_url") or consts.API_PUBLIC_ENDPOINT).replace(
@@ -186,8 +186,6 @@ class SoftLayerApi:
 
     def register_key(self, public: str, label: str, notes: str) -> int:
         """Register a public SSH key; return its id."""
-        import SoftLayer
-
         return int(
             self._write(
                 f"registering the SSH key {label}",
@@ -198,8 +196,6 @@ class SoftLayerApi:
 
     def remove_key(self, id: int) -> None:
         """Delete a registered SSH key."""
-        import SoftLayer
-
         self._write(
             f"removing the SSH key {id}",
             lambda: SoftLayer.SshKeyManager(self._client).delete_key(id),
@@ -337,8 +333,6 @@ def _is_call_error(error: Exception) -> bool:
 
 
 def _outcome_unknown(error: Exception) -> bool:
-    from SoftLayer import exceptions
-
     server_errors = (
         exceptions.TransportError,
         exceptions.ServerError,
