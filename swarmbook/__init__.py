@@ -6,24 +6,20 @@
 This module is the public API; see docs/api.md. Each name is imported on first use, so that commands start quickly.
 """
 
-import importlib
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from swarmbook import consul, galera, provision, swarm
-    from swarmbook.api.functions import history, plan, run, status, verify
-    from swarmbook.base.errors import SwarmbookError
-    from swarmbook.base.secrets import Secret
-    from swarmbook.base.wait import wait_for
-    from swarmbook.book.book import Book
-    from swarmbook.book.command_step import ensure
-    from swarmbook.book.file_step import ensure_file
-    from swarmbook.book.step import Step, look
-    from swarmbook.model.change import Change
-    from swarmbook.model.checks import Check
-    from swarmbook.notebook import open_book
-    from swarmbook.params import load_params
-    from swarmbook.ssh.commands import sh
+lazy from swarmbook import consul, galera, provision, swarm
+lazy from swarmbook.api.functions import history, plan, run, status, verify
+lazy from swarmbook.base.errors import SwarmbookError
+lazy from swarmbook.base.secrets import Secret
+lazy from swarmbook.base.wait import wait_for
+lazy from swarmbook.book.book import Book
+lazy from swarmbook.book.command_step import ensure
+lazy from swarmbook.book.file_step import ensure_file
+lazy from swarmbook.book.step import Step, look
+lazy from swarmbook.model.change import Change
+lazy from swarmbook.model.checks import Check
+lazy from swarmbook.notebook import open_book
+lazy from swarmbook.params import load_params
+lazy from swarmbook.ssh.commands import sh
 
 __version__ = "0.6.0"
 
@@ -32,32 +28,3 @@ __all__ = [
     "history", "load_params", "look", "open_book", "plan", "provision", "run", "sh", "status", "swarm", "verify",
     "wait_for",
 ]  # fmt: skip
-
-_MODULES = {
-    "api.functions": ("history", "plan", "run", "status", "verify"),
-    "base.errors": ("SwarmbookError",),
-    "base.secrets": ("Secret",),
-    "base.wait": ("wait_for",),
-    "book.book": ("Book",),
-    "book.command_step": ("ensure",),
-    "book.file_step": ("ensure_file",),
-    "book.step": ("Step", "look"),
-    "model.change": ("Change",),
-    "model.checks": ("Check",),
-    "notebook": ("open_book",),
-    "params": ("load_params",),
-    "ssh.commands": ("sh",),
-}
-
-
-def __getattr__(name: str) -> Any:
-    for module, names in _MODULES.items():
-        if name in names:
-            return getattr(importlib.import_module(f"swarmbook.{module}"), name)
-    if name in ("consul", "galera", "provision", "swarm"):
-        return importlib.import_module(f"swarmbook.{name}")
-    raise AttributeError(f"module 'swarmbook' has no attribute {name!r}")
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})

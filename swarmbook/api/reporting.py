@@ -7,7 +7,6 @@ import os
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from swarmbook.base.codes import Code
 from swarmbook.base.terminal import say
@@ -24,9 +23,7 @@ lazy from swarmbook.diagnosis.logs import collect
 lazy from swarmbook.diagnosis.status import connection_instructions
 lazy from swarmbook.providers import uses_simulator
 lazy from swarmbook.record.store import copy_runs
-
-if TYPE_CHECKING:
-    from swarmbook.runner.failure import LogCollector
+lazy from swarmbook.runner.failure import LogCollector
 
 _REHEARSAL_NOTE = "REHEARSAL: cloud machines are simulated on this computer; nothing is ordered or charged"
 #: After these errors the nodes' logs are not collected, because the logs would add no information.

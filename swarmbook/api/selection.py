@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from swarmbook import __version__
 from swarmbook.base.codes import Code
@@ -23,12 +22,8 @@ lazy from swarmbook.book.pinned_files import require_pinned_files
 lazy from swarmbook.components.galera.members import monitoring_stack
 lazy from swarmbook.components.swarm.stack import saved_file
 lazy from swarmbook.phases.planner import notebook_hash
-lazy from swarmbook.record.resume import read_run_to_resume
+lazy from swarmbook.record.resume import ResumableRun, read_run_to_resume
 lazy from swarmbook.record.trust import require_trusted_plan, require_trusted_run
-
-if TYPE_CHECKING:
-    from swarmbook.record.resume import ResumableRun
-
 
 # Notebook 00 is in this list, but runs only when it is selected by number.
 BUILD_NOTEBOOKS = phase_numbers(Kind.START, Kind.BUILD)

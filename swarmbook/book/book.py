@@ -8,6 +8,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
+lazy import pandas
+
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CellLeftOut, OutOfOrder, UsageError
 from swarmbook.base.extensions import Extension
@@ -37,9 +39,9 @@ from swarmbook.ssh.standalone import StandaloneHost, with_openssh_defaults
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.book.command_output import COLUMNS, CommandOutput
 
+# The runbook core must not import these modules. Their names are quoted, so that inspect.signature does not fail.
+# ruff: noqa: UP037
 if TYPE_CHECKING:
-    import pandas
-
     from swarmbook.docker.api import Engine
     from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose
 
@@ -49,11 +51,11 @@ __all__ = ["Book"]
 class Services(Protocol):
     """The cluster's CAs, Docker Engines and database. :class:`Book` documents the methods of the same names."""
 
-    def authority(self, purpose: Purpose) -> CertificateAuthority: ...
+    def authority(self, purpose: "Purpose") -> "CertificateAuthority": ...
 
-    def leaf(self, purpose: Purpose, name: str, names: list[str], use: KeyUsage) -> Leaf: ...
+    def leaf(self, purpose: "Purpose", name: str, names: list[str], use: "KeyUsage") -> "Leaf": ...
 
-    def engine(self, name: str) -> Engine: ...
+    def engine(self, name: str) -> "Engine": ...
 
     def sql(
         self,
@@ -227,15 +229,15 @@ class Book:
                 self._opened_services = SERVICES.load()(self, self._all_params.wait_timeout)
             return self._opened_services
 
-    def authority(self, purpose: Purpose) -> CertificateAuthority:
+    def authority(self, purpose: "Purpose") -> "CertificateAuthority":
         """Return the cluster's CA for a purpose."""
         return self._services.authority(purpose)
 
-    def leaf(self, purpose: Purpose, name: str, names: list[str], use: KeyUsage) -> Leaf:
+    def leaf(self, purpose: "Purpose", name: str, names: list[str], use: "KeyUsage") -> "Leaf":
         """Return a certificate for a purpose, with the lifetime and renewal period from the parameters."""
         return self._services.leaf(purpose, name, names, use)
 
-    def engine(self, name: str) -> Engine:
+    def engine(self, name: str) -> "Engine":
         """Return a Docker client for a node's engine, connected over mutual TLS. The client is cached."""
         return self._services.engine(name)
 
@@ -256,7 +258,7 @@ class Book:
                 )
             return self._tunnels[name, port]
 
-    def engines(self, names: Iterable[str] | None = None) -> dict[str, Engine]:
+    def engines(self, names: Iterable[str] | None = None) -> dict[str, "Engine"]:
         """Return the Docker clients of several nodes; by default of all ready nodes."""
         return fan_out(self.engine, {name: name for name in self.ready(names)}, MAX_CONCURRENT_HOSTS)
 

@@ -4,7 +4,7 @@ import shutil
 import sys
 from collections.abc import Callable, Sequence
 from functools import wraps
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 import click
 
@@ -16,12 +16,10 @@ from swarmbook.cli.completion import node_names
 from swarmbook.params import Params, load_params
 from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.params.without import without_nodes
+lazy from swarmbook.api.results import Run
 lazy from swarmbook.book.book import Book
 lazy from swarmbook.book.missing_nodes import skip_missing_nodes
 lazy from swarmbook.state.cluster import Cluster
-
-if TYPE_CHECKING:
-    from swarmbook.api.results import Run
 
 __all__ = [
     "example",

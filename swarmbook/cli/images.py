@@ -3,7 +3,6 @@
 import json
 from contextlib import nullcontext
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
 
 import click
 
@@ -12,15 +11,13 @@ from swarmbook.model.checks import Table
 from swarmbook.params import Params
 lazy from swarmbook.components.images.delivery import image_of
 lazy from swarmbook.components.images.refresh import images_of, refresh_images
+lazy from swarmbook.docker.api import Engine
 lazy from swarmbook.docker.host_engine import running_engine, stop_own_engine
 lazy from swarmbook.docker.images import labelled_images
 lazy from swarmbook.images import remove_images
 lazy from swarmbook.images.labels import BASE, LABEL, PREFIX
 lazy from swarmbook.images.pins import download_notice
 lazy from swarmbook.images.sizes import image_sizes
-
-if TYPE_CHECKING:
-    from swarmbook.docker.api import Engine
 
 
 @click.command(epilog=example("swarmbook images params/lab.yaml --refresh && swarmbook run params/lab.yaml"))

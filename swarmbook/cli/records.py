@@ -4,7 +4,7 @@ import json
 import os
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -14,8 +14,9 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, json_option, say, terminal_width
 from swarmbook.model.rundir import home
 lazy from swarmbook.model.ledger import FILE as LEDGER_FILE
+lazy from swarmbook.record.audit import Report
 lazy from swarmbook.record.audit import audit as audit_run
-lazy from swarmbook.record.audit_all import audit_all
+lazy from swarmbook.record.audit_all import AuditOfAllRuns, audit_all
 lazy from swarmbook.record.diff import compare_folders
 lazy from swarmbook.record.index import write_index
 lazy from swarmbook.record.manifest import FILE
@@ -26,11 +27,6 @@ lazy from swarmbook.record.report import write_report
 lazy from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders
 lazy from swarmbook.record.store import downloaded_runs, is_store_url
 lazy from swarmbook.record.trust import remember_signer
-
-if TYPE_CHECKING:
-    from swarmbook.record.audit import Report
-    from swarmbook.record.audit_all import AuditOfAllRuns
-
 
 #: The key under which click's context stores the address that a remote run was downloaded from.
 _FETCHED_ADDRESS_KEY = "swarmbook.fetched"

@@ -5,7 +5,7 @@ import json
 import os
 import sys
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 lazy from tqdm import tqdm
@@ -20,10 +20,7 @@ lazy from swarmbook.components.workload.run import drop_tables, figures_table, r
 lazy from swarmbook.diagnosis.node_selection import select_nodes
 lazy from swarmbook.render.load import format_latency
 lazy from swarmbook.workload.figures import percentile, writer_changes
-
-if TYPE_CHECKING:
-    from swarmbook.workload.tally import Counters
-
+lazy from swarmbook.workload.tally import Counters
 
 #: The period over which the progress line averages its figures, in seconds.
 _WINDOW_S = 3.0

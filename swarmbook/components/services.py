@@ -3,7 +3,9 @@
 import threading
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas
 
 from swarmbook.base.errors import EngineUnavailable
 from swarmbook.base.wait import scaled
@@ -12,9 +14,6 @@ from swarmbook.docker.api import Engine, connect
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S
 from swarmbook.state.pki import CertificateAuthority, KeyUsage, Leaf, Purpose, issue_operator_certificate
 lazy from swarmbook.components.galera.query import query
-
-if TYPE_CHECKING:
-    import pandas
 
 
 class ClusterServices:

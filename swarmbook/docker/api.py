@@ -9,7 +9,7 @@ import contextlib
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
 
 lazy import docker
@@ -32,9 +32,7 @@ from swarmbook.model.transcript import Request, Transcript
 from swarmbook.net.http import limit_responses
 from swarmbook.ssh.probe import number, understood
 lazy from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
-
-if TYPE_CHECKING:
-    from swarmbook.state.pki import Leaf
+lazy from swarmbook.state.pki import Leaf
 
 __all__ = ["Engine", "Info", "JoinTokens", "Service", "SwarmNode", "Task", "connect", "local_engine"]
 

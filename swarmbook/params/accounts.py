@@ -1,11 +1,8 @@
 """Parse the declared databases, users and grants."""
 
 import re
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from swarmbook.params import Params
-
+lazy from swarmbook.params import Params
 
 ALL_PRIVILEGES = "ALL"
 #: The privileges on a database that every supported MariaDB series has.

@@ -4,7 +4,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from swarmbook.agent.system_databases import SYSTEM_DATABASES
 from swarmbook.base.text import format_count
@@ -12,10 +12,7 @@ from swarmbook.model.pitr import parse_target
 from swarmbook.params.accounts import ALL_PRIVILEGES, PRIVILEGES, databases_of, parse_grant, parse_user
 from swarmbook.params.flat import Mistake
 from swarmbook.params.server_settings import refused_settings
-
-if TYPE_CHECKING:
-    from swarmbook.params import Params
-
+lazy from swarmbook.params import Params
 
 #: System and Docker directories. The data path must be outside all of them.
 _SYSTEM_FOLDERS = (

@@ -4,7 +4,6 @@ import os
 import shutil
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from swarmbook.base.files import write_atomic
 from swarmbook.record import crate, envelope, manifest
@@ -12,9 +11,7 @@ from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.journal import Journal
 from swarmbook.record.signing import SigningKey
 from swarmbook.state.cluster import Cluster
-
-if TYPE_CHECKING:
-    from swarmbook.model.results import RunResult
+lazy from swarmbook.model.results import RunResult
 
 #: The files that sealing adds to a record.
 _SEAL_FILES = (

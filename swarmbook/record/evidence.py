@@ -16,7 +16,7 @@ from dataclasses import asdict
 from functools import cache
 from importlib import metadata
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from swarmbook import __version__
 from swarmbook.base.errors import SwarmbookError, WorldError
@@ -39,9 +39,7 @@ from swarmbook.record.sharing import RunningMark
 from swarmbook.record.signing import CannotSign, SigningKey, listed_name
 from swarmbook.record.trust import plan_signers
 from swarmbook.state.cluster import Cluster
-
-if TYPE_CHECKING:
-    from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
+lazy from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 
 
 def run_context(root: Path) -> dict[str, Any]:

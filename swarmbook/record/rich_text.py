@@ -4,21 +4,19 @@ import base64
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import unquote
 from xml.etree import ElementTree
 
 import nh3
 lazy from latex2mathml.converter import convert_to_element
 lazy from markdown_it import MarkdownIt
+lazy from markdown_it.rules_block import StateBlock
+lazy from markdown_it.token import Token
 lazy from mdit_py_plugins.amsmath import amsmath_plugin
 lazy from mdit_py_plugins.dollarmath import dollarmath_plugin
 
 from swarmbook.base.markup import Markup, tag
-
-if TYPE_CHECKING:
-    from markdown_it.rules_block import StateBlock
-    from markdown_it.token import Token
 
 _IMAGE_TYPES = ("image/svg+xml", "image/png", "image/jpeg", "image/gif", "image/webp")
 _HTML_TAGS = "style tfoot section label font progress"

@@ -8,7 +8,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TextIO
+from typing import Any, TextIO
 
 lazy from tqdm import tqdm
 
@@ -18,10 +18,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import format_count, truncate
 from swarmbook.model import states
 from swarmbook.model.results import count_changes
-
-if TYPE_CHECKING:
-    from swarmbook.model.results import NotebookRecord, RunResult, StepRecord
-
+lazy from swarmbook.model.results import NotebookRecord, RunResult, StepRecord
 
 _TITLE_WIDTH = 38
 _ACTIVITY_WIDTH = 110

@@ -96,6 +96,25 @@ def test_the_fork_server_preloads_the_first_phase_for_the_first_kernel(book: Any
         assert pool.run(kernel.kc.execute(assert_imported, reply=True, timeout=60))["content"]["status"] == "ok"
 
 
+@pytest.mark.slow
+def test_the_fork_server_preloads_the_libraries_behind_lazy_imports(book: Any) -> None:
+    code = """if True:
+        import sys, types
+        preloaded = set(sys.modules)
+        assert {"docker", "fabric", "paramiko", "pymysql", "swarmbook.phases.galera", "swarmbook.galera"} <= preloaded
+        for name in ("ssh.hosts", "ssh.identities", "ssh.keys", "docker.api", "docker.containers"):
+            values = list(vars(sys.modules[f"swarmbook.{name}"]).values())
+            [value.resolve() for value in values if isinstance(value, types.LazyImportType)]
+        assert {name for name in sys.modules.keys() - preloaded if not name.startswith("swarmbook.")} == set()
+    """
+    with KernelPool(env=book.env) as pool:
+        # The server imports the later phases after it has forked the first kernel.
+        pool.run(pool.take(DEFAULT_KERNEL))
+        kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
+        reply = pool.run(kernel.kc.execute(code, reply=True, timeout=60))["content"]
+        assert reply["status"] == "ok", reply["traceback"]
+
+
 def test_a_later_run_in_the_same_process_does_not_inherit_an_unused_server(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     assert CliRunner().invoke(main, ["run", "no-such.yaml"]).exit_code == 2
