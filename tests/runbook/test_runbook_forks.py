@@ -107,7 +107,7 @@ def test_the_fork_server_preloads_the_libraries_behind_lazy_imports(book: Any) -
             [value.resolve() for value in values if isinstance(value, types.LazyImportType)]
         assert {name for name in sys.modules.keys() - preloaded if not name.startswith("swarmbook.")} == set()
     """
-    with KernelPool(env=book.env) as pool:
+    with KernelPool(env=book.env, notebooks=2) as pool:
         # The server imports the later phases after it has forked the first kernel.
         pool.run(pool.take(DEFAULT_KERNEL))
         kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))

@@ -11,7 +11,6 @@ from click.testing import CliRunner
 from swarmbook.cli import main
 from swarmbook.model.plan import read_plan
 from swarmbook.providers.lab import provider
-from swarmbook.runner import batch as runner
 from swarmbook.runner.batch import Job, Outcome
 
 ONE = "nodes: [sw1]\nswarm_managers: 1\nlab_hourly_cost: 0.5\n"
@@ -39,7 +38,7 @@ def started(home: Path, root: Path, monkeypatch: pytest.MonkeyPatch) -> list[dic
             Outcome(job.cluster, 0, 1.0, json.dumps({"changes": 7, "folder": f"runs/{job.cluster}/x"})) for job in jobs
         ]
 
-    monkeypatch.setattr(runner, "run_jobs", run)
+    monkeypatch.setattr("swarmbook.cli.batch.run_jobs", run)
     return recorded
 
 
@@ -108,7 +107,7 @@ def test_the_run_command_accepts_the_arguments_of_a_job(
             CliRunner().invoke(main, list(job.arguments))
         return [Outcome(job.cluster, 0, 1.0) for job in jobs]
 
-    monkeypatch.setattr(runner, "run_jobs", run)
+    monkeypatch.setattr("swarmbook.cli.batch.run_jobs", run)
     assert cli("shop.yaml", "free.yaml", "--yes")[0] == 0
     (shop, plan, approvals), (free, no_plan, no_approvals) = reached
     assert shop.params.cluster == "shop" and plan.partial and approvals[0].how.startswith("--approve sha256:")

@@ -7,7 +7,6 @@ from types import SimpleNamespace
 from typing import Any
 
 import IPython
-import IPython.display
 import pytest
 
 from swarmbook.base import secrets
@@ -36,7 +35,7 @@ def cell(monkeypatch: pytest.MonkeyPatch) -> Cell:
         return cell
 
     monkeypatch.setattr(IPython, "get_ipython", lambda: object())
-    monkeypatch.setattr(IPython.display, "display", display)
+    monkeypatch.setattr("swarmbook.render.progress.display", display)
     return cell
 
 
@@ -61,7 +60,7 @@ def test_nothing_is_shown_outside_a_notebook(
     def display(*_: Any, **__: Any) -> None:
         raise AssertionError("shown")
 
-    monkeypatch.setattr(IPython.display, "display", display)
+    monkeypatch.setattr("swarmbook.render.progress.display", display)
     with Progress() as progress:
         progress.show("one")
     assert capsys.readouterr().out == ""

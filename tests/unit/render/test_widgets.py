@@ -76,7 +76,7 @@ def test_a_pytest_process_is_not_treated_as_an_interactive_kernel() -> None:
 def test_a_widget_comes_with_text_that_survives_its_kernel(monkeypatch: pytest.MonkeyPatch) -> None:
     outputs: list[Any] = []
     monkeypatch.setattr("IPython.get_ipython", object)
-    monkeypatch.setattr("IPython.display.display", lambda value, **_: outputs.append(value))
+    monkeypatch.setattr("swarmbook.book.display.show", lambda value, **_: outputs.append(value))
     box = confirm_box("DESTROY", [], lambda: None)
     display(box)
     display("text")

@@ -145,7 +145,7 @@ def test_the_images_command_lists_local_and_pinned_images(
     ]
     monkeypatch.setattr("swarmbook.cli.images.open_book", lambda params: book)
     monkeypatch.setattr("swarmbook.docker.host_engine.local_engine", lambda: FakeEngine(""))
-    monkeypatch.setattr("swarmbook.docker.images.labelled_images", lambda engine, label: listed)
+    monkeypatch.setattr("swarmbook.cli.images.labelled_images", lambda engine, label: listed)
     file = tmp_path / "lab.yaml"
     file.write_text("cluster: lab\n")
     result = CliRunner().invoke(main, ["images", str(file), "--json"])
