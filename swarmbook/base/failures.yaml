@@ -994,3 +994,86 @@ interrupted:
   fix: |
     Repeat the command to continue from the cluster's current state, or use `swarmbook run --resume RUN_DIRECTORY`.
   test: tests/live/test_build_failures.py::test_an_interrupted_run_records_where_it_stopped
+
+# -- problems that only `swarmbook status` reports ---------------------------------------------------------------------
+
+operation-postponed:
+  title: An operation waits for a missing node
+  codes: [operation-postponed]
+  means: A command has recorded work, such as a rotation, that can begin only when all nodes are running.
+  fix: |
+    Repair the other problems that `swarmbook status PARAMS` lists. Then run the command that it prints.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+status-incomplete:
+  title: A check of the status command could not be made
+  codes: [records-not-checked, names-not-checked, read-only]
+  means: swarmbook could not read the nodes' record of unfinished operations, look up the members' names, or find out why the cluster is read-only.
+  fix: |
+    Run `swarmbook status PARAMS` again. If the problem persists, find the cause with `swarmbook logs PARAMS`.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+scale-unfinished:
+  title: The cluster's nodes or members differ from the parameters
+  codes: [scale-unfinished]
+  means: "`nodes` or `galera_nodes` has changed, and the change has not been applied completely."
+  fix: |
+    Run `swarmbook scale PARAMS`, or undo the change in the parameter file.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+engine-unresponsive:
+  title: Docker does not respond, or the swarm lists the node as down
+  codes: [engine-unresponsive, swarm-node-down]
+  means: The node accepts SSH connections, but its Docker Engine hangs or cannot reach the managers.
+  fix: |
+    Find the cause with `swarmbook logs PARAMS NODE`. If the problem persists, run `swarmbook ssh NODE systemctl restart docker`.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+swarm-no-leader:
+  title: The swarm has no leader
+  codes: [swarm-no-leader]
+  means: A majority of the managers is down or disconnected. Running containers continue, but no container can start.
+  fix: |
+    Start the managers with `swarmbook run PARAMS --to 03`. If they are running, check the network between them with `swarmbook logs PARAMS`.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+service-missing:
+  title: A node does not run all of its services
+  codes: [service-missing, swarm-inactive, node-drained]
+  means: A service has stopped or was removed, the node is locked or outside the swarm, or the node is drained or paused.
+  fix: |
+    Run `swarmbook run PARAMS`. A run does not reactivate a node that you drained yourself: use the `docker node update` command that `swarmbook status PARAMS` prints.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+consul-no-leader:
+  title: A Consul agent does not respond, or knows no leader
+  codes: [consul-no-leader, consul-agent-failing]
+  means: If no agent knows a leader, a majority of the Consul servers is down or unresponsive. Otherwise, only the listed agents have failed.
+  fix: |
+    Start the servers that are down with `swarmbook run PARAMS`. To restart an unresponsive agent, use the command that `swarmbook status PARAMS` prints, on one node at a time.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+member-impaired:
+  title: A member is running, but is unhealthy
+  codes: [member-impaired]
+  means: The member's agent reports a problem, for example that the member is far behind the others.
+  fix: |
+    `swarmbook status PARAMS` shows the agent's report. If the problem persists, find the cause with `swarmbook logs PARAMS NODE`.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+settings-differ:
+  title: The members run with different settings
+  codes: [settings-differ]
+  means: Typically, a run was interrupted or skipped a node before it had restarted every member.
+  fix: |
+    Run `swarmbook run PARAMS` to apply the parameters to all members.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained
+
+migration-left-read-only:
+  title: A migration has left the cluster read-only
+  codes: [migration-copy-unfinished, migration-back-unfinished, migration-moved-back]
+  means: The copy has not finished, or the stage `back` has begun to move the writes to the source, or has moved them.
+  fix: |
+    `swarmbook status PARAMS` prints the command that finishes the stage, or starts the migration again.
+    After an unfinished copy or a finished stage `back`, you can instead give up with `swarmbook migrate PARAMS --stage abandon`.
+  test: tests/unit/base/test_catalog.py::test_every_problem_code_of_status_is_explained

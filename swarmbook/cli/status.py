@@ -370,7 +370,7 @@ def explain(name: str | None, as_json: bool) -> None:
         raise UsageError(
             f"no known failure {name}",
             seen=f"did you mean {close[0]}?" if close else None,
-            next="to list the known failures: swarmbook explain. For a code from status, run swarmbook status PARAMS, which prints the remedy",
+            next="to list the known failures: swarmbook explain",
         )
     failure = failures[name]
     if as_json:

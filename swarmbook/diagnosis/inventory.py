@@ -1,5 +1,6 @@
 """Open a cluster on the machines that exist, even while `nodes` differs from the inventory."""
 
+from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.diagnosis.problem import Problem, node_problems
 from swarmbook.diagnosis.status import NodeStatus, status
@@ -40,7 +41,7 @@ def scale_problems(params: Params, rows: list[NodeStatus]) -> list[Problem]:
     details = {row.node: "still in the cluster, but not in `nodes`" for row in rows if row.node not in params.nodes}
     details |= {row.node: "in `nodes`, but has no machine" for row in rows if not has_machine(row)}
     return node_problems(
-        "scale-unfinished",
+        Code.SCALE_UNFINISHED.value,
         "The cluster's nodes differ from the parameters.",
         details,
         "To add and remove these nodes: swarmbook scale PARAMS",

@@ -77,12 +77,12 @@ def _engine_problems(rows: list[NodeStatus], layers: _Layers) -> list[Problem]:
         restart = _restart_docker_advice(row.node)
         if row.node not in layers or row.swarm is SwarmState.NONE:
             problems.append(
-                Problem("engine-unresponsive", f"Docker does not respond on {row.node}.", restart, (row.node,))
+                Problem(Code.ENGINE_UNRESPONSIVE.value, f"Docker does not respond on {row.node}.", restart, (row.node,))
             )
         elif row.swarm is not SwarmState.ACTIVE:
             reason = f"{row.node} does not participate in the swarm: its state is {row.swarm}."
             advice = restart if row.swarm is SwarmState.ERROR else "To bring it in: swarmbook run PARAMS"
-            problems.append(Problem("swarm-inactive", reason, advice, (row.node,)))
+            problems.append(Problem(Code.SWARM_INACTIVE.value, reason, advice, (row.node,)))
     return problems
 
 
@@ -95,7 +95,7 @@ def _swarm_problems(params: Params, rows: list[NodeStatus], layers: _Layers) -> 
         managers = " ".join(params.managers())
         return [
             Problem(
-                "swarm-no-leader",
+                Code.SWARM_NO_LEADER.value,
                 f"No manager reports a leader of the swarm, so no container can start. A majority of {managers} is required.",
                 "To start the managers that are down: swarmbook run PARAMS --to 03\n"
                 f"If they are running, check the network between them: swarmbook logs PARAMS {managers}",
@@ -114,19 +114,19 @@ def _swarm_problems(params: Params, rows: list[NodeStatus], layers: _Layers) -> 
 def _swarm_node_problems(name: str, node: SwarmNode | None, manager: str) -> list[Problem]:
     if node is None:
         reason = f"The swarm of {manager} does not list {name}."
-        return [Problem("swarm-inactive", reason, "To bring it in: swarmbook run PARAMS", (name,))]
+        return [Problem(Code.SWARM_INACTIVE.value, reason, "To bring it in: swarmbook run PARAMS", (name,))]
     problems = []
     if is_not_ready(node):
         state = node.manager if node.state == "ready" else node.state
         advice = _restart_docker_advice(name)
-        problems.append(Problem("swarm-node-down", f"The swarm lists {name} as {state}.", advice, (name,)))
+        problems.append(Problem(Code.SWARM_NODE_DOWN.value, f"The swarm lists {name} as {state}.", advice, (name,)))
     if node.availability != "active":
         # `run` reactivates only the nodes that `--without` has drained.
         command = f"swarmbook ssh {manager} docker node update --availability active {node.id}"
         if LEFT_OUT_LABEL in node.labels:
             command = "swarmbook run PARAMS"
         reason = f"The swarm starts no container on {name}, because its availability is {node.availability}."
-        problems.append(Problem("node-drained", reason, f"To return it to service: {command}", (name,)))
+        problems.append(Problem(Code.NODE_DRAINED.value, reason, f"To return it to service: {command}", (name,)))
     return problems
 
 
@@ -143,11 +143,11 @@ def _consul_problems(rows: list[NodeStatus], layers: _Layers, working: list[str]
     if any(leaders.values()):
         failures = {node: failure for node, failure in failures.items() if node in working}
         advice = _restart_consul_advice(list(failures))
-        return node_problems("consul-agent-failing", "These Consul agents do not work.", failures, advice)
+        return node_problems(Code.CONSUL_AGENT_FAILING.value, "These Consul agents do not work.", failures, advice)
     # Without a leader, a client can wait for the servers. Only an unresponsive server needs a restart.
     hung = [row.node for row in agents if row.agent is ConsulRole.SERVER and leaders[row.node] is None]
     advice = _restart_consul_advice(hung) if hung else "To start the servers that are down: swarmbook run PARAMS"
-    return [Problem("consul-no-leader", describe_nodes("Consul has no leader.", failures), advice)]
+    return [Problem(Code.CONSUL_NO_LEADER.value, describe_nodes("Consul has no leader.", failures), advice)]
 
 
 def _restart_consul_advice(nodes: list[str]) -> str:
@@ -177,13 +177,13 @@ def _service_problems(params: Params, rows: list[NodeStatus], layers: _Layers) -
             missing.insert(0, "the Consul agent")
         if missing:
             details[row.node] = ", ".join(missing)
-    problems = node_problems("service-missing", "These services are not running.", details, _START_SERVICES)
+    problems = node_problems(Code.SERVICE_MISSING.value, "These services are not running.", details, _START_SERVICES)
     if params.with_watch and any(row.role is Role.MANAGER for row in rows):
         running = {service for view in layers.values() for service in view.services}
         on_one_manager = [monitoring_service(params, part) for part in ("prometheus", "mysqld-exporter")]
         if missing := [name for name in on_one_manager if name not in running]:
             reason = f"These services run on none of the checked managers: {', '.join(missing)}."
-            problems.append(Problem("service-missing", reason, _START_SERVICES))
+            problems.append(Problem(Code.SERVICE_MISSING.value, reason, _START_SERVICES))
     return problems
 
 
@@ -194,7 +194,7 @@ def _unlisted_member_problems(params: Params, layers: _Layers) -> list[Problem]:
         if node in params.nodes and node not in params.members() and service_name(params, node) in view.services
     }
     return node_problems(
-        "scale-unfinished",
+        Code.SCALE_UNFINISHED.value,
         "The cluster's members differ from `galera_nodes`.",
         unlisted,
         "To remove these members: swarmbook scale PARAMS",

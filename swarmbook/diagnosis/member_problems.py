@@ -79,7 +79,7 @@ def _impairment_problems(rows: list[NodeStatus]) -> list[Problem]:
     impaired = {row.node: row.impairment for row in rows if row.impairment not in ("", NO_WRITER)}
     return [
         *node_problems(
-            "member-impaired",
+            Code.MEMBER_IMPAIRED.value,
             "These members are unhealthy.",
             impaired,
             f"If this persists, find the cause: swarmbook logs PARAMS {' '.join(impaired)}",
@@ -98,13 +98,13 @@ def _settings_problems(rows: list[NodeStatus]) -> list[Problem]:
     if not names:
         return []
     reason = f"The members run with different settings: {', '.join(names)}."
-    return [Problem("settings-differ", reason, "To apply the parameters to all members: swarmbook run PARAMS")]
+    return [Problem(Code.SETTINGS_DIFFER.value, reason, "To apply the parameters to all members: swarmbook run PARAMS")]
 
 
 def _name_problems(params: Params, rows: list[NodeStatus]) -> list[Problem]:
     unchecked = {row.node: "the lookup failed" for row in rows if row.names_unchecked}
     problems = node_problems(
-        "names-not-checked",
+        Code.NAMES_NOT_CHECKED.value,
         "The members' names could not be checked.",
         unchecked,
         f"If this persists, find the cause: swarmbook logs PARAMS {' '.join(unchecked)}",

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.text import shell_quoted
@@ -65,19 +66,19 @@ def migration_problem(params: Params, migration: Migration) -> Problem:
     abandon = "swarmbook migrate PARAMS --stage abandon"
     if migration.stage == "back" and migration.finished:
         return Problem(
-            "migration-moved-back",
+            Code.MIGRATION_MOVED_BACK.value,
             f"This cluster is read-only, because the migration of {migration.source} has moved the writes back.",
             f"To migrate again: {_migrate_command(params, migration, 'replicate')}\n"
             f"To use the cluster for something else: {abandon}",
         )
     if migration.stage in ("cutover", "back"):
         return Problem(
-            "migration-back-unfinished",
+            Code.MIGRATION_BACK_UNFINISHED.value,
             f"The migration of {migration.source} has begun to move the writes back. Both sides may be read-only.",
             f"To finish: {_migrate_command(params, migration, 'back')}",
         )
     return Problem(
-        "migration-copy-unfinished",
+        Code.MIGRATION_COPY_UNFINISHED.value,
         f"This cluster is read-only, because the copy of {migration.source} has not finished.",
         f"To finish: {_migrate_command(params, migration, 'replicate')}\nTo give up: {abandon}",
     )

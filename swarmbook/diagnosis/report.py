@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
+from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.current_secrets import GET_CURRENT_FOLDER, SECRETS_DOCUMENT, outdated_files
@@ -65,7 +66,7 @@ def _recorded_problems(book: Book, params: Params, unreachable: Sequence[str]) -
         operations = read_operations(documents)
     except WorldError as error:
         reason = f"The record of unfinished operations cannot be read: {error.what}"
-        return [Problem("records-not-checked", reason, "To try again: swarmbook status PARAMS")]
+        return [Problem(Code.RECORDS_NOT_CHECKED.value, reason, "To try again: swarmbook status PARAMS")]
     problems = [_unfinished(operation, params, unreachable) for operation in operations]
     if outdated:
         reason = f"This copy of the cluster's directory is outdated: {', '.join(outdated)}"
@@ -78,7 +79,7 @@ def _unfinished(operation: Operation, params: Params, unreachable: Sequence[str]
     command = operation.command_line(params, [node for node in unreachable if node in params.nodes])
     if operation.is_postponed:
         reason = f"Still to do: {operation.describe()}."
-        return Problem("operation-postponed", reason, f"When all nodes are running: {command}")
+        return Problem(Code.OPERATION_POSTPONED.value, reason, f"When all nodes are running: {command}")
     reason = f"Unfinished: {operation.describe()}."
     return Problem("operation-unfinished", reason, f"To finish it, unless it is still running: {command}")
 
@@ -98,5 +99,5 @@ def status_report(book: Book, params: Params) -> StatusReport:
         *fence_problems(book, fence),
     ]
     # A postponed rotation can begin only after the other problems have been repaired.
-    problems.sort(key=lambda problem: problem.code == "operation-postponed")
+    problems.sort(key=lambda problem: problem.code == Code.OPERATION_POSTPONED)
     return StatusReport(mark_fenced(rows, fence), problems)

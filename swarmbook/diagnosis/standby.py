@@ -112,7 +112,7 @@ def fence_problems(book: Book, fence: Fence | None) -> list[Problem]:
         return [migration_problem(book.params, fence.migration)]
     if fence.kind is FenceKind.UNKNOWN:
         reason = "This cluster is read-only, and no member has reported why."
-        return [Problem("read-only", reason, "To ask again: swarmbook status PARAMS")]
+        return [Problem(Code.READ_ONLY.value, reason, "To ask again: swarmbook status PARAMS")]
     if fence.kind is FenceKind.SETUP:
         lines = [
             "This cluster is read-only, but has not started to replicate.",

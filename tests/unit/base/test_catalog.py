@@ -103,3 +103,25 @@ def test_explain_prints_an_entry_and_suggests_a_close_name() -> None:
 def test_an_error_code_from_an_earlier_release_is_still_explained():
     done = CliRunner().invoke(main, "swarmbook explain name-differs".split()[1:])  # noqa: SIM905
     assert done.exit_code == 0 and FAILURES["name-differs"].title in done.output
+
+
+def test_every_problem_code_of_status_is_explained(root: Path) -> None:
+    manual = (root / "docs" / "commands.md").read_text()
+    rows = manual.partition("| Layer | Requirement | Codes |")[2].partition("\n\n")[0].splitlines()[2:]
+    codes = [code for row in rows for code in re.findall(r"`([a-z-]+)`", row.split("|")[3])]
+    assert len(codes) > 25
+    outputs = {code: CliRunner().invoke(main, ["explain", code]).output for code in codes}
+    assert [code for code, output in outputs.items() if "\nFix\n" not in output] == []
+    for command, code in {
+        "swarmbook explain operation-postponed": "operation-postponed",
+        "swarmbook explain status-incomplete": "names-not-checked",
+        "swarmbook explain scale-unfinished": "scale-unfinished",
+        "swarmbook explain engine-unresponsive": "swarm-node-down",
+        "swarmbook explain swarm-no-leader": "swarm-no-leader",
+        "swarmbook explain service-missing": "node-drained",
+        "swarmbook explain consul-no-leader": "consul-agent-failing",
+        "swarmbook explain member-impaired": "member-impaired",
+        "swarmbook explain settings-differ": "settings-differ",
+        "swarmbook explain migration-left-read-only": "migration-moved-back",
+    }.items():
+        assert CliRunner().invoke(main, command.split()[1:]).output == outputs[code]
