@@ -4,10 +4,11 @@ import difflib
 import hashlib
 import importlib.metadata
 import json
+import posixpath
 import re
 import shutil
 import tempfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -46,6 +47,7 @@ _RUNBOOK_FILES = {
     "notebooks/rolling_update.ipynb": "examples/rolling_update.ipynb",
     "params/servers.yaml": "examples/servers.yaml",
 }
+_LINK = re.compile(r"\[(?P<text>[^\[\]]*)\]\((?P<target>[^)\s]+)\)")
 
 
 def shipped_files() -> dict[str, Path]:
@@ -82,13 +84,30 @@ def has_only_runbooks(folder: Path) -> bool:
     return (folder / VERSION_FILE).exists() and "params/servers.yaml" in _read_project_version(folder)[1]
 
 
-def _files_for(folder: Path, runbooks: bool = False) -> dict[str, Path]:
-    files = shipped_files()
-    if has_only_runbooks(folder) or (runbooks and not (folder / VERSION_FILE).exists()):
-        # Copy the whole manual, because its pages link to each other.
-        manual = {path: file for path, file in files.items() if path.startswith("docs/")}
-        return manual | {path: files[source] for path, source in _RUNBOOK_FILES.items()}
-    return files
+def _files_for(folder: Path, runbooks: bool = False) -> dict[str, bytes]:
+    """Return the contents of a project's files, by their path."""
+    files = {path: file.read_bytes() for path, file in shipped_files().items()}
+    if not (has_only_runbooks(folder) or (runbooks and not (folder / VERSION_FILE).exists())):
+        return files
+    # Copy the whole manual, because its pages link to each other.
+    project = {path: data for path, data in files.items() if path.startswith("docs/")}
+    project |= {path: files[source] for path, source in _RUNBOOK_FILES.items()}
+    omitted = files.keys() - project.keys()
+    return {path: _adapt_links(path, data, omitted) if path.endswith(".md") else data for path, data in project.items()}
+
+
+def _adapt_links(path: str, page: bytes, omitted: Collection[str]) -> bytes:
+    """Adapt a page's links to a runbook project. A link to an omitted file is replaced by its text."""
+    folder = posixpath.dirname(path)
+    renamed = {source: copy for copy, source in _RUNBOOK_FILES.items()}
+
+    def adapt(link: re.Match[str]) -> str:
+        target = posixpath.normpath(posixpath.join(folder, link["target"]))
+        if target in renamed:
+            return f"[{link['text']}]({posixpath.relpath(renamed[target], folder)})"
+        return link["text"] if target in omitted else link[0]
+
+    return _LINK.sub(adapt, page.decode()).encode()
 
 
 def _source_hash(path: str, data: bytes) -> str:
@@ -137,7 +156,7 @@ def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
     files = _files_for(folder, runbooks)
     existing = [path for path in files if (folder / path).exists()]
     version, original = _read_project_version(folder) if (folder / VERSION_FILE).exists() else (__version__, {})
-    current = {path: _source_hash(path, source.read_bytes()) for path, source in files.items()}
+    current = {path: _source_hash(path, data) for path, data in files.items()}
     foreign = [
         path
         for path in existing
@@ -152,9 +171,9 @@ def copy_to(folder: Path, *, runbooks: bool = False) -> list[str]:
             next="swarmbook init OTHER-FOLDER",
         )
     written = []
-    for path, source in files.items():
+    for path, data in files.items():
         if path not in existing:
-            write_atomic(folder / path, source.read_bytes())
+            write_atomic(folder / path, data)
             written.append(path)
     # An existing file keeps its original hash, so that the user's changes to it can still be detected.
     marks = {**current, **{path: original[path] for path in existing if path in original}}
@@ -183,7 +202,7 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
             next=f"install swarmbook {version} or later",
         )
     files = _files_for(folder)
-    current = {path: _source_hash(path, source.read_bytes()) for path, source in files.items()}
+    current = {path: _source_hash(path, data) for path, data in files.items()}
     marks = {**current, **original}
     written = []
     removed = []
@@ -201,7 +220,7 @@ def upgrade(folder: Path) -> tuple[list[str], list[str], Path | None]:
                 (backup / path).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(file, backup / path)
             if path in files:
-                write_atomic(file, files[path].read_bytes())
+                write_atomic(file, files[path])
                 written.append(path)
             else:
                 file.unlink()
@@ -248,7 +267,7 @@ def differences(folder: Path) -> list[Difference]:
     changed = []
     for path in sorted({*files, *original}):
         mine = (folder / path).read_bytes() if (folder / path).is_file() else None
-        theirs = files[path].read_bytes() if path in files else None
+        theirs = files.get(path)
         if (mine and _source_hash(path, mine)) == (theirs and _source_hash(path, theirs)):
             continue
         what = _describe_change(path, version, mine, theirs, original)

@@ -54,8 +54,10 @@ def test_a_new_project_contains_exactly_the_shipped_files(tmp_path: Path) -> Non
     assert differences(tmp_path / "mine") == [] and copy_to(tmp_path / "mine") == []
 
 
-def test_every_link_in_a_new_project_resolves(tmp_path: Path) -> None:
-    copy_to(tmp_path)
+@pytest.mark.parametrize("runbooks", [False, True])
+def test_every_link_in_a_new_project_resolves(tmp_path: Path, runbooks: bool) -> None:
+    copy_to(tmp_path, runbooks=runbooks)
+    assert differences(tmp_path) == []
     links = []
     for page in [*tmp_path.glob("docs/**/*.md"), *tmp_path.glob("notebooks/*.ipynb")]:
         text = page.read_text()
