@@ -575,7 +575,7 @@ class Params(BaseModel):
     endpoint_reader_port: int = _param(
         0,
         "01 03 05 07 09 20 30",
-        "port for read connections, which every node forwards to the Synced members; 0: reachable only on the overlay network",
+        "port for read connections, which every node forwards to a read-only member, or to the writer if no other is Synced; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
     )

@@ -300,7 +300,7 @@ FAULTS: Mapping[str, Fault] = {
         symptoms="Writes pause, and the writer may change.",
         automatic_recovery="The cluster tolerates interruptions shorter than `evs.suspect_timeout`. "
         "After a longer interruption, the other members elect a new writer. "
-        "Consecutive pauses can add up to more than 15 s.",
+        "The drill's five drops must stay within its limit, but on a link that keeps failing, pauses can add up to more than 15 s.",
         manual_action="Repair the network link.",
     ),
     "leader": Fault(
