@@ -12,12 +12,7 @@ from swarmbook.components.galera.members import member_name, sql_command
 from swarmbook.components.galera.replication_source import gtid_domain_id, replication_login, source_book
 from swarmbook.components.galera.source_connection import require_source_connection
 from swarmbook.components.galera.users import Login
-from swarmbook.model.change import Action, Change, Todo
-from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.gtids import highest_seqno
-from swarmbook.model.released_checks import id_of
-from swarmbook.params import Params
-from swarmbook.phases.standby.pair import (
+from swarmbook.components.standby.pair import (
     ClusterState,
     ReplicationPair,
     find_local_writes,
@@ -25,7 +20,12 @@ from swarmbook.phases.standby.pair import (
     observe_pair,
     write_source_row,
 )
-from swarmbook.phases.standby.probe import SourceRow, gtids_without_domains
+from swarmbook.components.standby.probe import SourceRow, gtids_without_domains
+from swarmbook.model.change import Action, Change, Todo
+from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.gtids import highest_seqno
+from swarmbook.model.released_checks import id_of
+from swarmbook.params import Params
 
 
 @dataclass(frozen=True)

@@ -11,18 +11,18 @@ from swarmbook.book.step import Step
 from swarmbook.components.galera.gtid_numbers import skip_used_numbers
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.replication_source import gtid_domain_id, source_book
-from swarmbook.model.change import Action, Change, Todo, Word
-from swarmbook.model.checks import Check
-from swarmbook.model.gtids import highest_seqno
-from swarmbook.params import Params
-from swarmbook.phases.standby.pair import (
+from swarmbook.components.standby.pair import (
     ClusterState,
     ReplicationPair,
     observe_cluster,
     observe_pair,
     write_source_row,
 )
-from swarmbook.phases.standby.probe import SourceRow
+from swarmbook.components.standby.probe import SourceRow
+from swarmbook.model.change import Action, Change, Todo, Word
+from swarmbook.model.checks import Check
+from swarmbook.model.gtids import highest_seqno
+from swarmbook.params import Params
 
 #: The maximum replication lag for a switchover, in seconds. Writes are blocked until the standby catches up.
 MAX_LAG_S = 30

@@ -9,11 +9,11 @@ from swarmbook.base.codes import Code
 from swarmbook.components.galera.agents import AgentStatus, Replica
 from swarmbook.components.galera.replication_source import Source, gtid_domain_id, replication_login
 from swarmbook.components.galera.users import Login
+from swarmbook.components.standby.local_writes import read_local_writes
+from swarmbook.components.standby.pair import ClusterState, ReplicationPair
+from swarmbook.components.standby.probe import MemberReplication, SourceRow, read_member
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
-from swarmbook.phases.standby.local_writes import read_local_writes
-from swarmbook.phases.standby.pair import ClusterState, ReplicationPair
-from swarmbook.phases.standby.probe import MemberReplication, SourceRow, read_member
 from swarmbook.phases.standby.step import DesiredReplication, StartReplication, start_position
 from swarmbook.phases.standby.take_over import MAX_LAG_S, DesiredPromotion, TakeOver
 from swarmbook.state.cluster import Cluster

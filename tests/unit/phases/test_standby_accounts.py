@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from swarmbook.components.galera.users import NATIVE, Login, account_statements
+from swarmbook.components.standby.local_writes import _SUMMARY, declared_account_writes, read_local_writes
 from swarmbook.params import Params
 from swarmbook.phases.monitoring.access import create_account_sql
-from swarmbook.phases.standby.local_writes import _SUMMARY, declared_account_writes, read_local_writes
 
 HASH = "*" + "A" * 40
 PARAMS = Params(mariadb_admin="dba")

@@ -18,10 +18,10 @@ from swarmbook.components.galera.replication_source import (
     source_of,
 )
 from swarmbook.components.galera.users import Login, logins_probe
+from swarmbook.components.standby.local_writes import declared_account_writes, local_writes_probe
+from swarmbook.components.standby.probe import MemberReplication, SourceRow, standby_member_probe
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
-from swarmbook.phases.standby.local_writes import declared_account_writes, local_writes_probe
-from swarmbook.phases.standby.probe import MemberReplication, SourceRow, standby_member_probe
 from swarmbook.ssh.hosts import Host
 
 _CREATE_SOURCE_TABLE = f"CREATE DATABASE IF NOT EXISTS swarmbook; {CREATE_TABLE}; "
