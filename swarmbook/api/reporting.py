@@ -72,7 +72,8 @@ def show_findings(params: Params, cluster: Cluster, numbers: Sequence[str], resu
     """Print the run's checks if they are its main result, or else how to connect to the database."""
     last_phase = phase_of(numbers[-1])
     if last_phase.prints_results or numbers[0] not in PHASES:
-        checks = [check for _, check in read_record(result.folder).checks]
+        pairs = read_record(result.folder).checks
+        checks = [check for step, check in pairs if step.number == numbers[-1] or not last_phase.prints_results]
         if checks:
             say(f"\n{CheckTable(checks)}")
     elif result.exit_code == 0 and last_phase.database_available and cluster.exists():

@@ -892,6 +892,38 @@ standby-cannot-read:
     - If the standby's node can reach the source but its member cannot, the node's `docker_gwbridge` network may use the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes. That does not help if a container has a source node's address; one of the two networks then needs another subnet.
   test: tests/live/test_standby.py::test_the_standby_takes_over_from_a_lost_source
 
+standby-differs:
+  title: The standby's rows or definitions differ from its source's
+  codes: [standby-differs]
+  means: A comparison at the same position found a difference. Typically, an administrator wrote to the standby, or a standby of release 0.6.0 or earlier missed the rows that a dump loaded into an empty table. A switchover is refused.
+  fix: |
+    Save any rows that exist only on the standby. Then seed the standby again:
+
+    1. `swarmbook backup SOURCE_PARAMS`
+    2. `swarmbook restore PARAMS --of SOURCE_NAME`
+    3. `swarmbook standby PARAMS`
+
+    If you have repaired the difference in another way, run `swarmbook verify PARAMS --deep`.
+  test: tests/live/test_takeover.py::test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to
+
+standby-not-compared:
+  title: The standby has not been compared with its source
+  codes: [standby-not-compared]
+  means: Replication without lag or errors does not prove that the standby has every row. A comparison needs a serving source, running replication and a pause between schema changes.
+  fix: |
+    Run `swarmbook verify PARAMS --deep`. If the comparison has no result, correct the cause that the check names, and repeat the command.
+  test: tests/unit/components/standby/test_standby_comparison.py::test_verify_fails_until_a_standby_has_been_compared
+
+second-writer:
+  title: A source accepts writes after its standby has taken over
+  codes: [second-writer]
+  means: The source was lost during the takeover, and its members have resumed by themselves. Writes that reach the source now never reach the promoted cluster.
+  fix: |
+    Run `swarmbook run SOURCE_PARAMS`, which makes the source read-only and keeps its data. Add `--without NODE` for a node that is still down.
+
+    If the takeover was a drill and the source must stay the writer, seed the standby again instead, as `docs/standby.md` describes.
+  test: tests/live/test_takeover.py::test_a_lost_source_does_not_stay_a_second_writer
+
 standby-diverged:
   title: The standby's source was restored or lost commits
   codes: [standby-diverged]
@@ -912,6 +944,7 @@ standby-fenced:
     - If neither cluster accepts writes, finish the switchover with `swarmbook standby STANDBY_PARAMS --take-over switch`.
     - If the standby is lost or cannot catch up, set `standby_of` in the source's file to the standby's file. Then run `swarmbook standby SOURCE_PARAMS --take-over lost`, which makes the source writable again.
     - If the standby was promoted, set `standby_of` in the same way. Then run `swarmbook standby SOURCE_PARAMS`, which makes the former source replicate.
+    - If the cluster is a lost source, back it up and make it the standby, as `docs/standby.md` describes.
     - If the setup of a new standby was interrupted, repeat `swarmbook standby STANDBY_PARAMS`.
   test: tests/live/test_standby_production.py::test_a_killed_switchover_is_reported_and_can_be_finished
 

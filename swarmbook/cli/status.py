@@ -69,6 +69,7 @@ def status(params: Params, as_json: bool) -> None:
                 describe_modes({row.node: row.has_corrections for row in rows if row.has_corrections is not None}),
                 f"Certificates expire in: {certificates.summary(book.cluster)}",
                 restorable_summary(book),
+                report.comparison,
                 describe_set_aside_data(rows),
                 problems or f"How to connect:\n{connection_instructions(book, rows)}",
             ]

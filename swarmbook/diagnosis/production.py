@@ -22,11 +22,14 @@ from swarmbook.components.galera.members import (
     query_probe,
     service_name,
 )
+from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.components.galera.sizing import machine_probe, sizes_for
 from swarmbook.components.host.engine_data import LOST_NAMES_FIX, engine_loses_names
 from swarmbook.components.monitoring.alertmanager import deliveries_probe
 from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.standby.last_comparison import COMPARE_COMMAND, describe_comparison, read_comparison
+from swarmbook.components.standby.pair import observe_cluster
 from swarmbook.images.releases import DEFAULT_VERSION
 from swarmbook.model.corrections import HAS_CORRECTIONS, describe_modes
 from swarmbook.ssh.hosts import Host
@@ -35,6 +38,7 @@ from swarmbook.state.kit import is_exported
 
 _DEFAULT_POOL_MB = 128
 _MODE_REQUIREMENT = "corrections"
+_STANDBY_REQUIREMENT = "standby"
 
 
 @dataclass(frozen=True)
@@ -137,6 +141,7 @@ class Requirement:
     expected: str
     fix: str
     check: Callable[[Facts], Result]
+    applies: Callable[[Facts], bool] = lambda _: True
 
 
 @dataclass(frozen=True)
@@ -189,6 +194,16 @@ def _check_receivers(facts: Facts, *kinds: str) -> Result:
         [name for name in facts.receivers if name in kinds] if facts.services(monitoring_stack(facts.params)) else []
     )
     return bool(receivers), ", ".join(receivers) or "no receiver"
+
+
+def _check_standby(facts: Facts) -> Result:
+    standby, why = observe_cluster(facts.book, gtid_domain_id(facts.params))
+    if not standby.members:
+        raise WorldError(why, next="swarmbook status PARAMS")
+    if not standby.is_standby:
+        return True, "not a standby now"
+    last = read_comparison(facts.book, standby)
+    return last is not None and not last.differences, f"standby's rows {describe_comparison(last)}"
 
 
 _RUN_ADVICE = "then: swarmbook run PARAMS"
@@ -314,6 +329,13 @@ REQUIREMENTS = (
         "swarmbook export-kit PARAMS --to PUBLIC_KEY --out FILE",
         lambda facts: (facts.kit_is_current, "exported" if facts.kit_is_current else "missing or outdated"),
     ),
+    Requirement(
+        _STANDBY_REQUIREMENT,
+        "a comparison has found the standby equal to its source",
+        COMPARE_COMMAND,
+        _check_standby,
+        applies=lambda facts: bool(facts.params.standby_of),
+    ),
 )
 
 
@@ -321,6 +343,8 @@ def assess(facts: Facts) -> list[Finding]:
     """Check every requirement. A requirement that cannot be checked is not met."""
     findings = []
     for each in REQUIREMENTS:
+        if not each.applies(facts):
+            continue
         try:
             ok, actual = each.check(facts)
             fix = each.fix
@@ -338,7 +362,9 @@ def report(cluster: str, findings: Sequence[Finding], *, brief: bool = False) ->
     """List the unmet requirements with their fixes, followed by a one-line summary. With ``brief``, only that line."""
     unmet = [each for each in findings if not each.ok]
     summary = f"{cluster}: {len(findings) - len(unmet)} of {len(findings)} production requirements met"
-    summary += "".join(f"; {each.actual}" for each in findings if each.name == _MODE_REQUIREMENT and each.ok)
+    summary += "".join(
+        f"; {each.actual}" for each in findings if each.name in (_MODE_REQUIREMENT, _STANDBY_REQUIREMENT) and each.ok
+    )
     if brief:
         return summary + (f"; unmet: {', '.join(each.name for each in unmet)}" if unmet else "")
     items = (

@@ -16,6 +16,7 @@ from swarmbook.diagnosis.layers import NodeLayers, ask_layers
 from swarmbook.diagnosis.member_problems import member_problems, outage_problems
 from swarmbook.diagnosis.problem import Problem
 from swarmbook.diagnosis.standby import fence_problems, find_fence, mark_fenced
+from swarmbook.diagnosis.standby_data import comparison_status, second_writer_problems
 from swarmbook.diagnosis.status import NodeStatus, status_table
 from swarmbook.params import Params
 
@@ -29,6 +30,8 @@ class StatusReport:
 
     rows: list[NodeStatus]
     problems: list[Problem]
+    #: For a standby, the result of its last comparison with its source.
+    comparison: str = ""
 
     def to_json(self) -> list[dict[str, object]]:
         """Return one object for each node. A problem of the whole cluster is listed for every node."""
@@ -92,12 +95,17 @@ def status_report(book: Book, params: Params) -> StatusReport:
     with ThreadPoolExecutor() as pool:
         layers = pool.submit(ask_layers, book, book.ready())
         recorded = pool.submit(_recorded_problems, book, params, [row.node for row in rows if not row.reachable])
+        comparison = pool.submit(comparison_status, book, rows)
+        second_writers = pool.submit(second_writer_problems, book, rows)
         fence = find_fence(book, rows)
+    summary, differences = comparison.result()
     problems = [
+        *second_writers.result(),
         *recorded.result(),
         *judge_nodes(params, rows, layers.result()),
         *fence_problems(book, fence),
+        *differences,
     ]
     # A postponed rotation can begin only after the other problems have been repaired.
     problems.sort(key=lambda problem: problem.code == Code.OPERATION_POSTPONED)
-    return StatusReport(mark_fenced(rows, fence), problems)
+    return StatusReport(mark_fenced(rows, fence), problems, summary)

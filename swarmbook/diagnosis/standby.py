@@ -12,13 +12,14 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup.repository import owner_of
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.replication_source import FENCE_PREFIX, fence_probe, source_of
+from swarmbook.components.standby.probe import REPLACED_PREFIX
 from swarmbook.diagnosis.migration import Migration, migration_problem, read_migration
 from swarmbook.diagnosis.problem import Problem
 from swarmbook.diagnosis.status import NodeStatus
 from swarmbook.ssh.hosts import Host
 
 #: The values of ``NodeStatus.writer_role`` in a cluster that names a replication source.
-_STANDBY_ROLES = ("replica", "standby")
+STANDBY_ROLES = ("replica", "standby")
 
 
 class FenceKind(StrEnum):
@@ -26,6 +27,7 @@ class FenceKind(StrEnum):
 
     SETUP = "standby setup is unfinished"
     SOURCE = "read-only since a switchover"
+    REPLACED = "read-only since a failover"
     STANDBY = "switchover is unfinished"
     MIGRATION = "read-only for a migration"
     UNKNOWN = "read-only for an unknown reason"
@@ -51,6 +53,8 @@ def classify_fence(owner: str, fenced_for: str, source: str, source_fenced_for: 
     """
     if fenced_for == owner:
         return Fence(FenceKind.SETUP)
+    if fenced_for.startswith(REPLACED_PREFIX):
+        return Fence(FenceKind.REPLACED, fenced_for.removeprefix(REPLACED_PREFIX).partition("/")[0])
     if fenced_for:
         return Fence(FenceKind.SOURCE, fenced_for.partition("/")[0])
     if source_fenced_for == owner:
@@ -60,7 +64,7 @@ def classify_fence(owner: str, fenced_for: str, source: str, source_fenced_for: 
 
 def find_fence(book: Book, rows: list[NodeStatus]) -> Fence | None:
     """Ask the cluster, and then its source, whether it was made read-only without replicating."""
-    nodes = [row.node for row in rows if row.writer_role in _STANDBY_ROLES]
+    nodes = [row.node for row in rows if row.writer_role in STANDBY_ROLES]
     if not nodes:
         return None
     fenced_for = _read_fence(book, nodes)
@@ -99,7 +103,7 @@ def mark_fenced(rows: list[NodeStatus], fence: Fence | None) -> list[NodeStatus]
     if fence is None:
         return rows
     return [
-        replace(row, impairment=row.impairment or fence.kind.value) if row.writer_role in _STANDBY_ROLES else row
+        replace(row, impairment=row.impairment or fence.kind.value) if row.writer_role in STANDBY_ROLES else row
         for row in rows
     ]
 
@@ -122,6 +126,12 @@ def fence_problems(book: Book, fence: Fence | None) -> list[Problem]:
         lines = [
             f"Neither cluster accepts writes. {fence.other} was made read-only, but this cluster was not promoted.",
             "To finish the switchover: swarmbook standby PARAMS --take-over switch",
+        ]
+    elif fence.kind is FenceKind.REPLACED:
+        lines = [
+            f"This cluster is read-only, because {fence.other} has taken over from it. It may have commits that {fence.other} lacks.",
+            "To save them: swarmbook backup PARAMS",
+            "To make this cluster the standby, follow docs/standby.md#make-a-lost-source-the-standby",
         ]
     else:
         file = f"params/{fence.other}.yaml"

@@ -21,7 +21,7 @@ __all__ = ["Check", "CheckTable", "Table", "alike", "equal"]
 FAILED_STYLE = "text-align: left; color: #ffffff; background-color: #b3261e; font-weight: bold"
 #: The actual values of checks that were not carried out. They are stable IDs, so this also applies to older records.
 _NOT_TESTED = re.compile(
-    r"not (looked at|tried|comparable|compared)\b|managed by the standby's source|0 of \d+ reached"
+    r"not (looked at|tried|comparable|compared)\b|skipped\b|managed by the standby's source|0 of \d+ reached"
 )
 
 

@@ -352,9 +352,11 @@ _MAINTENANCE_PHASES = (
         steps=(
             StepEntry("standby.lag", "Show the replication status"),
             StepEntry("standby.follow", "Start replication"),
+            StepEntry("standby.compare", "Compare the standby with its source"),
             StepEntry("standby.take_over", "Promote the standby"),
         ),
         log_sources=_GALERA_LOGS,
+        prints_results=True,
         promotes_standby=True,
         skips_missing_nodes=True,
     ),

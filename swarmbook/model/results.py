@@ -224,6 +224,11 @@ class StepRecord:
         return not self.changes and {check.result for check in self.checked} == {"not tested"}
 
     @property
+    def untested_label(self) -> str:
+        """The word for an :attr:`untested` step."""
+        return "skipped" if all(check.seen.startswith("skipped") for check in self.checked) else "not tested"
+
+    @property
     def has_passed_check(self) -> bool:
         """Whether the step compared at least one value with success. A summary has only the number of checks."""
         if not self.checked:

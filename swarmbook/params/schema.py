@@ -348,10 +348,12 @@ class Params(BaseModel):
     mariadb_convert_tables: bool = _param(
         False, "07", "convert existing MyISAM and Aria tables to InnoDB; each table is unavailable while it is copied"
     )
-    verify_deep: bool = _param(False, "08", "compare all table contents between the members during verification")
+    verify_deep: bool = _param(
+        False, "08", "compare all table contents between the members during verification, and a standby with its source"
+    )
     verify_timeout: int = _param(
         14400,
-        "07 08 15 16",
+        "07 08 15 16 28",
         "timeout for comparing the rows of the members or of set-aside data, and for converting a table to InnoDB, in seconds",
         ge=60,
         le=604800,

@@ -32,7 +32,7 @@ def status_style(status: str, steps: Iterable[StepRecord] = ()) -> tuple[str, st
     if status == states.COMPLETED and any(step.warning for step in steps):
         return "warn", "!", "Completed with a warning"
     if status == states.COMPLETED and len(steps) == 1 and steps[0].untested:
-        return "muted", "·", "not tested"
+        return "muted", "·", steps[0].untested_label
     return _STATUS_STYLES.get(status, ("warn", "?", status))
 
 

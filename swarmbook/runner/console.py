@@ -86,7 +86,7 @@ class Console:
         seconds = f"{step.seconds:.1f} s".rjust(8)
         mark = self._status_mark(step.status, [step])
         if mark == self.ok_mark and not step.has_passed_check:
-            mark = "not tested" if step.untested else "done"
+            mark = step.untested_label if step.untested else "done"
         title = truncate(step.heading, _TITLE_WIDTH, self.ellipsis)
         acted = step.hosts or step.changes or step.checks or step.unknown_effects or step.requests
         columns = [

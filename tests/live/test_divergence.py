@@ -89,7 +89,7 @@ def test_tables_that_are_read_in_batches_are_all_compared(lab: Lab, monkeypatch)
     only_on(lab, "d2", "INSERT INTO batched0 VALUES (1)")
     try:
         with Book("", load_params(lab.home / lab.file()), cluster=Cluster(lab.name, lab.home)) as book:
-            readings, checks = digests.read_contents(book, ()), compare_contents(book)
+            readings, checks = digests.read_contents(digests.members_of(book), (), 600), compare_contents(book)
     finally:
         only_on(lab, "d2", "DELETE FROM batched0")
     for reading in readings.values():

@@ -1,5 +1,6 @@
 """A standby takes over from its source, on two small clusters. test_standby.py has the longer cases."""
 
+import contextlib
 import re
 
 import pytest
@@ -40,9 +41,25 @@ def both(make_lab, request):
     both.ensure_built()
     write(source, "CREATE TABLE kept (number INT PRIMARY KEY)", "INSERT INTO kept VALUES (1)")
     standby.book("restore", "--of", source.name, "--yes").expect(0)
-    standby.book("standby").expect(0)
+    output = standby.book("standby").expect(0, "replication lag").out
+    assert re.search("Promote the standby.*skipped", output), output
     until(lambda: rows(standby, ["s1"]) == [[1]])
     return both
+
+
+@contextlib.contextmanager
+def counting(lab):
+    """Update a row of the table `counter` without a pause."""
+    write(lab, "CREATE TABLE IF NOT EXISTS counter (id INT PRIMARY KEY, n INT)", "REPLACE INTO counter VALUES (1, 0)")
+    node = takes_writes(lab)[0]
+    loop = "BEGIN NOT ATOMIC WHILE EXISTS (SELECT 1 FROM counter WHERE id = 1) DO UPDATE counter SET n = n + 1; DO SLEEP(0.01); END WHILE; END//"
+    member = f"$(docker ps -q --filter label=com.docker.swarm.service.name=galera_{node})"
+    lab.machine(node).sh(f"docker exec -d {member} mariadb --delimiter=// app -e '{loop}'")
+    until(lambda: ask(lab, node, "SELECT n FROM counter")[0][0] > 0)
+    yield
+    before = ask(lab, node, "SELECT n FROM counter")
+    until(lambda: ask(lab, node, "SELECT n FROM counter") != before, why="the writes have stopped")
+    write(lab, "DELETE FROM counter")
 
 
 def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
@@ -53,10 +70,73 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
 
     source.book("alter", "CREATE INDEX online ON kept (number)", "--max-pause", "0").expect(0, "online index")
     write(source, "INSERT INTO kept VALUES (2)")
+    until(lambda: rows(standby, ["s1"]) == [[1, 2]])
+    standby.book("sql", "--root", "DELETE FROM app.kept WHERE number = 2").expect(0)
+    with counting(source):
+        refusal = standby.book("standby", "--take-over", "switch", "--yes").refused(1, "table app.kept differs")
+    assert "app.counter" not in refusal.output
+    standby.book("sql", "--root", "INSERT INTO app.kept VALUES (2)").expect(0)
     standby.book("standby", "--take-over", "switch", "--yes").expect(0)
     assert (takes_writes(source), takes_writes(standby)) == ([], ["s1"])
     write(standby, "INSERT INTO kept SELECT MAX(number) + 1 FROM kept FORCE INDEX (online)")
     assert (rows(source, ["o1"]), rows(standby, ["s1"])) == ([[1, 2]], [[1, 2, 3]])
+
+
+@pytest.mark.long
+def test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to(both):
+    source = both.first
+    standby = both.second
+    assert "equal at" in standby.book("status").expect(0).out
+    standby.book("sql", "--root", "DELETE FROM app.kept; CREATE TABLE app.extra (id INT PRIMARY KEY)").expect(0)
+    assert rows(standby, ["s1"]) == [[]]
+    with counting(source):
+        output = standby.book("verify", "--deep").refused(1, "swarmbook explain standby-differs").output
+        standby.book("standby", "--take-over", "switch", "--yes").refused(1, "rows: table app.kept differs")
+    assert "definition: table app.extra is extra" in output and "app.counter" not in output
+    assert f"--of {source.name}" in output
+    assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
+    status = standby.book("status").expect(1, "table app.kept differs")
+    assert "Unfinished" not in status.output
+
+    type_commands(
+        source,
+        [
+            f"{command} --yes" if "restore" in command else command
+            for command in both.commands("Seed the standby again")
+        ],
+    )
+    standby.book("verify").expect(0)
+    assert rows(standby, ["s1"]) == [[1]]
+
+
+@pytest.mark.long
+def test_a_lost_source_does_not_stay_a_second_writer(both):
+    source = both.first
+    standby = both.second
+    source.machine("o1").stop()
+    standby.book("standby", "--take-over", "lost", "--yes").expect(0, "equal at")
+    source.machine("o1").start()
+    write(source, "INSERT INTO kept VALUES (99)")
+    until(lambda: "accepts writes" in source.book("status").output, pause=2)
+    for lab in (source, standby):
+        lab.book("status").expect(1, f"swarmbook run {source.file()}")
+        lab.book("verify").refused(1, f"swarmbook run {source.file()}", "swarmbook explain second-writer")
+
+    source.book("recover").expect(0)
+    assert (takes_writes(source), rows(source, ["o1"])) == ([], [[1, 99]])
+    source.book("backup").expect(0)
+    source.book("plan", "--check").expect(0)
+    standby.book("status").expect(0)
+    # The source has a commit that the new writer lacks, so it must not replicate without a restore.
+    source.params["standby_of"] = standby.file()
+    source.book("standby").refused(3, "swarmbook explain standby-not-seeded")
+    assert takes_writes(source) == []
+
+    standby.machine("s1").stop()
+    source.book("standby", "--take-over", "lost", "--yes").expect(0)
+    source.book("run").expect(0)
+    standby.book("run").expect(0)
+    assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
 
 
 @pytest.mark.long
@@ -107,7 +187,6 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     write(far, "INSERT INTO kept VALUES (2)")
     for node in near.params["nodes"]:
         near.machine(node).start()
-    until(lambda: near.book("status").code == 0, pause=3)
     write(near, "INSERT INTO kept VALUES (99)")
 
     names = {
@@ -119,6 +198,7 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     }
     backup, *repair = commands_of("standby.md", "Make a lost source the standby", names)
     type_commands(near, [backup])
+    assert takes_writes(near) == []
     snapshot = last_snapshot(near)
     repair = [block.replace("--snapshot ID", f"--snapshot {snapshot}") for block in repair]
     near.params["standby_of"] = far.file()

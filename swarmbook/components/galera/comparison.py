@@ -14,7 +14,14 @@ from swarmbook.base.errors import WaitTimeout
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.digests import TIMED_OUT, MemberDigests, read_contents, read_schemas
+from swarmbook.components.galera.digests import (
+    TIMED_OUT,
+    MemberDigests,
+    are_comparable,
+    members_of,
+    read_contents,
+    read_schemas,
+)
 from swarmbook.model.checks import Check
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, line, number
@@ -79,9 +86,15 @@ class Comparison:
         """Whether the result is final, so that no further attempt is needed."""
         return self.confirmed or self.suspects == frozenset()
 
+    @property
+    def obstacle(self) -> str:
+        """Why the result is not final."""
+        errors = (f"{node}: {reading.error}" for node, reading in self.readings.items() if reading.error)
+        return next(errors, "DDL statements ran during every attempt")
+
     def add(self, readings: Mapping[str, MemberDigests]) -> Comparison:
         """Return the result after one more attempt, given its readings by node."""
-        if any(each.error for each in readings.values()) or len({each.position for each in readings.values()}) > 1:
+        if not are_comparable(readings.values()):
             return replace(self, readings=readings)
         names = {name for each in readings.values() for name in each.digests}
         differing = set()
@@ -108,23 +121,15 @@ class Comparison:
         expected = "the same on all members"
         reading = self.readings[node]
         if not self.finished:
-            errors = (f"{other}: {each.error}" for other, each in self.readings.items() if each.error)
-            why = reading.error or next(errors, "DDL statements ran during every attempt")
+            why = reading.error or self.obstacle
             unconfirmed = f"; not confirmed: {_format_list(sorted(self.suspects))}" if self.suspects else ""
             return Check(node, name, wanted=expected, seen=f"could not be compared ({why}){unconfirmed}", ok=False)
         differences = []
         for suspect in sorted(self.suspects or ()):
             majority, count = Counter(each.digests.get(suspect) for each in self.readings.values()).most_common(1)[0]
             digest = reading.digests.get(suspect)
-            if digest == "":
-                differences.append(f"{suspect} cannot be read")
-            elif digest != majority or 2 * count <= len(self.readings):
-                if digest is None:
-                    differences.append(f"{suspect} is missing")
-                elif majority is None:
-                    differences.append(f"{suspect} is extra")
-                else:
-                    differences.append(f"{suspect} differs")
+            if digest == "" or digest != majority or 2 * count <= len(self.readings):
+                differences.append(describe_difference(suspect, majority, digest))
         return Check(
             node,
             name,
@@ -135,12 +140,26 @@ class Comparison:
         )
 
 
+def describe_difference(name: str, expected: str | None, actual: str | None) -> str:
+    """Describe how an object differs, given its two digests. A digest is None if the object does not exist."""
+    if actual == "":
+        return f"{name} cannot be read"
+    if actual is None:
+        return f"{name} is missing"
+    return f"{name} is extra" if expected is None else f"{name} differs"
+
+
 def _format_list(items: list[str]) -> str:
     more = [f"and {len(items) - _MAX_LISTED} more"] if len(items) > _MAX_LISTED else []
     return ", ".join([*map(line, items[:_MAX_LISTED]), *more])
 
 
-def _compare(book: Book, name: str, read: Callable[[Collection[str]], Mapping[str, MemberDigests]]) -> list[Check]:
+#: Reads the digests of some objects from each server, or of all objects if none is given.
+type Reader = Callable[[Collection[str]], Mapping[str, MemberDigests]]
+
+
+def compare_until_final(book: Book, name: str, read: Reader) -> Comparison:
+    """Compare the servers, and compare the differing objects again while DDL statements interfere."""
     # The first attempt may take hours, so it does not count towards the time for retries.
     result = Comparison().add(read(()))
 
@@ -152,12 +171,17 @@ def _compare(book: Book, name: str, read: Callable[[Collection[str]], Mapping[st
     if not result.finished and all(each.error != TIMED_OUT for each in result.readings.values()):
         with contextlib.suppress(WaitTimeout):
             wait_for(f"a comparison of the {name}", retry, timeout_s=scaled(_RETRY_TIMEOUT_S, book.params.wait_timeout))
+    return result
+
+
+def _compare(book: Book, name: str, read: Reader) -> list[Check]:
+    result = compare_until_final(book, name, read)
     return [result.check(node, name) for node in result.readings]
 
 
 def compare_schemas(book: Book) -> list[Check]:
     """Check that all members define the same databases, tables, views, sequences, triggers, routines and events."""
-    return _compare(book, "schema", lambda _: read_schemas(book))
+    return _compare(book, "schema", lambda _: read_schemas(members_of(book)))
 
 
 def compare_contents(book: Book, tables: Collection[str] = ()) -> list[Check]:
@@ -167,7 +191,9 @@ def compare_contents(book: Book, tables: Collection[str] = ()) -> list[Check]:
     """
     selected = {f"table {table}" for table in tables}
     markers = _find_markers(book, tables)
-    checks = _compare(book, "table contents", lambda suspects: read_contents(book, suspects or selected))
+    servers = members_of(book)
+    timeout_s = book.params.verify_timeout
+    checks = _compare(book, "table contents", lambda suspects: read_contents(servers, suspects or selected, timeout_s))
     if all(check.ok for check in checks):
         _remove_markers(book, markers)
     return checks

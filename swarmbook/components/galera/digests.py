@@ -153,10 +153,10 @@ END//
 # The barrier makes all members take their snapshots at the same position. Each member locks the name of a nonexistent
 # table, and one member then drops that table. Galera runs the DROP at the same position on every member, and holds back
 # later commits while the DROP waits for the lock. Each member takes its snapshot during that wait, and then releases
-# its lock.
-_BARRIER_STATEMENT = f"DROP TABLE IF EXISTS {VERIFY_SCHEMA}.{{barrier}}"
-_BARRIER_IS_BLOCKED = f"""EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
-  WHERE INFO = '{_BARRIER_STATEMENT}' AND STATE = 'Waiting for table metadata lock')"""  # noqa: S608 - constants
+# its lock. A standby receives the DROP from its source, so its snapshots hold the same transactions.
+_BARRIER_STATEMENT = "DROP TABLE IF EXISTS {schema}.{barrier}"
+_BARRIER_IS_BLOCKED = """EXISTS (SELECT 1 FROM information_schema.PROCESSLIST
+  WHERE INFO LIKE '%DROP TABLE%{barrier}%' AND STATE = 'Waiting for table metadata lock')"""
 _BARRIER_LOCK_IS_HELD = (
     "EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE '%{barrier}%' AND STATE = 'User lock')"
 )
@@ -170,7 +170,7 @@ END//
 # DROP arrives, and MariaDB 11.8.9 can crash if that statement reads information_schema. The table lock survives the
 # interruption. The holder then waits at most five times for one second, which limits how long commits can pause.
 _HOLD_BARRIER_LOCK_SQL = f"""SET SESSION wsrep_on = OFF, wait_timeout = 5//
-{{wait}}BACKUP LOCK {VERIFY_SCHEMA}.{{barrier}}//
+{{wait}}BACKUP LOCK {{schema}}.{{barrier}}//
 DO GET_LOCK('{{barrier}}', {{seconds}})//
 {"DO GET_LOCK('{barrier}', 1)//" * 5}
 """
@@ -203,6 +203,7 @@ class MemberDigests:
         ddl_count_after: The same number after the reading; None if the output is incomplete.
         position: The last commit in the snapshot; None for a reading without a snapshot.
         error: Why the reading is incomplete.
+        cluster: The member's cluster. Each cluster numbers its positions itself.
     """
 
     digests: Mapping[str, str] = field(default_factory=dict)
@@ -210,6 +211,7 @@ class MemberDigests:
     ddl_count_after: int | None = None
     position: int | None = None
     error: str = ""
+    cluster: str = ""
 
     def extended(self, later: MemberDigests) -> MemberDigests:
         """Combine this reading with that of the next batch, whose barrier adds one DDL statement."""
@@ -244,58 +246,80 @@ def parse_digests(output: Output, node: str) -> MemberDigests:
     )
 
 
-def _run(book: Book, node: str, work: Script, timeout_s: float) -> Output:
-    container_lookup = find_container(service_name(book.params, node))
-    options = [*_CLIENT_OPTIONS.split(), f"--init-command={SESSION_SETTINGS}"]
-    client = client_command(*options, exec_options=["-i"], timeout_s=round(timeout_s))
-    script = sh(_CLIENT_SCRIPT, container_lookup=container_lookup, client=client, work=work)
-    return book.fleet[node].run(script, check=False, timeout_s=timeout_s)
+def are_comparable(readings: Collection[MemberDigests]) -> bool:
+    """Tell whether all readings are complete, and those of each cluster are from one position."""
+    positions = {(reading.cluster, reading.position) for reading in readings}
+    clusters = {reading.cluster for reading in readings}
+    return len(positions) == len(clusters) and not any(reading.error for reading in readings)
 
 
-def _run_on_all(book: Book, statements: str, nodes: Collection[str]) -> dict[str, Output]:
-    work = sh(_STATEMENTS_SCRIPT, statements=statements)
-    return book.fleet.each(lambda host: _run(book, host.name, work, book.params.wait_timeout), nodes)
+@dataclass(frozen=True)
+class Server:
+    """The member on a node of a book's cluster."""
+
+    book: Book
+    node: str
+
+    def run(self, work: Script, timeout_s: float) -> Output:
+        """Run a script in which the shell function ``sql`` starts the client."""
+        container_lookup = find_container(service_name(self.book.params, self.node))
+        options = [*_CLIENT_OPTIONS.split(), f"--init-command={SESSION_SETTINGS}"]
+        client = client_command(*options, exec_options=["-i"], timeout_s=round(timeout_s))
+        script = sh(_CLIENT_SCRIPT, container_lookup=container_lookup, client=client, work=work)
+        return self.book.fleet[self.node].run(script, check=False, timeout_s=timeout_s)
+
+    def query(self, statements: str) -> Output:
+        """Run statements that end with ``//``."""
+        return self.run(sh(_STATEMENTS_SCRIPT, statements=statements), self.book.params.wait_timeout)
+
+    def parse(self, output: Output) -> MemberDigests:
+        """Parse this member's digests."""
+        return replace(parse_digests(output, self.node), cluster=self.book.cluster.name)
 
 
-def read_schemas(book: Book) -> dict[str, MemberDigests]:
-    """Read a digest of every object's definition on every member."""
-    return {
-        node: parse_digests(output, node)
-        for node, output in _run_on_all(book, _SCHEMA_DIGESTS_SQL, book.params.members()).items()
-    }
+def members_of(book: Book) -> dict[str, Server]:
+    """Return all members of a cluster, by node."""
+    return {node: Server(book, node) for node in book.params.members()}
 
 
-def read_contents(book: Book, objects: Collection[str]) -> dict[str, MemberDigests]:
-    """Read a digest of the rows of every InnoDB table on every member, in batches.
+def read_schemas(servers: Mapping[str, Server]) -> dict[str, MemberDigests]:
+    """Read a digest of every object's definition on every server."""
+    return fan_out(lambda server: server.parse(server.query(_SCHEMA_DIGESTS_SQL)), servers, len(servers))
 
-    The members read each batch from snapshots at the same position.
+
+def read_contents(
+    servers: Mapping[str, Server], objects: Collection[str], timeout_s: float, barrier_schema: str = VERIFY_SCHEMA
+) -> dict[str, MemberDigests]:
+    """Read a digest of the rows of every InnoDB table on every server, in batches.
+
+    The servers read each batch from snapshots that hold the same transactions. All must replicate from the first.
     ``objects`` limits the reading to these tables, named as in a previous reading. If it is empty, all are read.
     """
     selected = ",".join(name.encode().hex().upper() for name in objects) if len(objects) <= _MAX_SELECTED_TABLES else ""
-    batches = 1 if selected else _count_batches(book)
-    deadline = time.monotonic() + book.params.verify_timeout
+    batches = 1 if selected else _count_batches(next(iter(servers.values())))
+    deadline = time.monotonic() + timeout_s
     readings: dict[str, MemberDigests] = {}
     for batch in range(batches):
         selection = f"SET @selected = '{selected}', @batches = {batches}, @batch = {batch}"
-        latest = _read_snapshot(book, selection, max(deadline - time.monotonic(), 1))
+        latest = _read_snapshot(servers, selection, max(deadline - time.monotonic(), 1), barrier_schema)
         readings = {node: readings[node].extended(each) if readings else each for node, each in latest.items()}
-        if any(each.error for each in latest.values()) or len({each.position for each in latest.values()}) > 1:
+        if not are_comparable(latest.values()):
             break
     return readings
 
 
-def _count_batches(book: Book) -> int:
-    query = f"SELECT CEIL(COUNT(*) / {_TABLES_PER_SNAPSHOT}) FROM {_CHECKSUMMED_TABLES}//"  # noqa: S608 - constants
-    ((node, output),) = _run_on_all(book, query, book.params.members()[:1]).items()
-    with understood(node):
+def _count_batches(server: Server) -> int:
+    output = server.query(f"SELECT CEIL(COUNT(*) / {_TABLES_PER_SNAPSHOT}) FROM {_CHECKSUMMED_TABLES}//")  # noqa: S608 - constants
+    with understood(server.node):
         return max(number(output.stdout.strip()), 1) if output.ok else 1
 
 
-def _read_snapshot(book: Book, selection: str, timeout_s: float) -> dict[str, MemberDigests]:
-    params = book.params
-    nodes = book.params.members()
-    barrier = f"barrier_{secrets.token_hex(8)}"
-    seconds = round(scaled(_BARRIER_TIMEOUT_S, params.wait_timeout))
+def _read_snapshot(
+    servers: Mapping[str, Server], selection: str, timeout_s: float, schema: str
+) -> dict[str, MemberDigests]:
+    first = next(iter(servers.values()))
+    barrier = f"swarmbook_barrier_{secrets.token_hex(8)}"
+    seconds = round(scaled(_BARRIER_TIMEOUT_S, first.book.params.wait_timeout))
 
     def wait(condition: str, limit_s: int) -> str:
         return _WAIT_UNTIL_SQL.format(condition=condition.format(barrier=barrier), seconds=limit_s)
@@ -305,24 +329,25 @@ def _read_snapshot(book: Book, selection: str, timeout_s: float) -> dict[str, Me
         _CONTENTS_SCRIPT,
         checksums=f"{selection}//\n{_GENERATE_CHECKSUMS_SQL}",
         hold=_HOLD_BARRIER_LOCK_SQL.format(
-            barrier=barrier, wait=wait("IS_USED_LOCK('{barrier}') IS NOT NULL", seconds), seconds=3 * seconds
+            schema=schema,
+            barrier=barrier,
+            wait=wait("IS_USED_LOCK('{barrier}') IS NOT NULL", seconds),
+            seconds=3 * seconds,
         ),
         snapshot=_START_SNAPSHOT_SQL.format(barrier=barrier, wait=wait(_BARRIER_IS_BLOCKED, 2 * seconds)),
         # COMMIT would write the savepoint to this member's binary log, under a GTID that no other member has.
         end=f"ROLLBACK//\n{_FINAL_DDL_COUNT}",
     )
 
-    def run_session(node: str) -> MemberDigests:
-        if not node:
-            _run_on_all(book, wait(_BARRIER_LOCK_IS_HELD, seconds), nodes)
-            _run_on_all(book, _BARRIER_STATEMENT.format(barrier=barrier), nodes[:1])
+    def run_session(server: Server | None) -> MemberDigests:
+        if server is None:
+            fan_out(lambda member: member.query(wait(_BARRIER_LOCK_IS_HELD, seconds)), servers, len(servers))
+            first.query(_BARRIER_STATEMENT.format(schema=schema, barrier=barrier))
             return MemberDigests()
-        reading = parse_digests(_run(book, node, contents, timeout_s), node)
-        return (
-            reading
-            if reading.error or reading.position is not None
-            else replace(reading, error="missed the common snapshot")
-        )
+        reading = server.parse(server.run(contents, timeout_s))
+        if reading.error or reading.position is not None:
+            return reading
+        return replace(reading, error="missed the common snapshot")
 
-    readings = fan_out(run_session, {**{node: node for node in nodes}, "the barrier": ""}, len(nodes) + 1)
-    return {node: readings[node] for node in nodes}
+    readings = fan_out(run_session, {**servers, "the barrier": None}, len(servers) + 1)
+    return {name: readings[name] for name in servers}

@@ -19,6 +19,7 @@ from swarmbook.components.galera.sizing import Machine
 from swarmbook.components.swarm.stack import typed_container
 from swarmbook.model.command import Excerpt
 from swarmbook.model.health import ClusterStatus, GaleraState
+from swarmbook.model.replaced_source import Replacement
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, container_id, line, number, word
@@ -136,6 +137,7 @@ class Galera:
         has_served: An earlier run saw this database serving.
         machines: The nodes' resources. Empty without automatic sizing.
         updating: Nodes on which an update has yet to stop the member's old container, as after an interrupted run.
+        replacement: Whether a standby has taken over from this cluster.
     """
 
     members: Mapping[str, Member]
@@ -147,6 +149,7 @@ class Galera:
     has_served: bool = False
     machines: Mapping[str, Machine] = field(default_factory=dict)
     updating: frozenset[str] = frozenset()
+    replacement: Replacement = field(default_factory=Replacement)
 
     @property
     def about_to_restart(self) -> list[str]:

@@ -3,12 +3,14 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
+from swarmbook.agent.external_source import PREFIX as EXTERNAL_PREFIX
 from swarmbook.agent.replica import ADD_HISTORY_COLUMN, CREATE_TABLE, highest_gtids
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
 from swarmbook.base.text import shell_quoted
+from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
+from swarmbook.components.galera.agents import AgentStatus, Replica, agent_status_probe, writer_among
 from swarmbook.components.galera.members import service_name, sql_command
 from swarmbook.components.galera.replication_source import (
     Source,
@@ -19,7 +21,7 @@ from swarmbook.components.galera.replication_source import (
 )
 from swarmbook.components.galera.users import Login, logins_probe
 from swarmbook.components.standby.local_writes import declared_account_writes, local_writes_probe
-from swarmbook.components.standby.probe import MemberReplication, SourceRow, standby_member_probe
+from swarmbook.components.standby.probe import REPLACED_PREFIX, MemberReplication, SourceRow, standby_member_probe
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
 from swarmbook.ssh.hosts import Host
@@ -68,6 +70,21 @@ class ClusterState:
         """The nodes whose members accept writes."""
         return [node for node, result in self.agents.items() if not result.read_only]
 
+    @property
+    def is_fenced(self) -> bool:
+        """Whether the cluster's row keeps it read-only."""
+        return self.row is not None and self.row.enabled
+
+    @property
+    def is_standby(self) -> bool:
+        """Whether the cluster replicates from another cluster, and not from a server that is being migrated."""
+        return self.row is not None and self.row.replicates and not self.row.source.startswith(EXTERNAL_PREFIX)
+
+    def replica(self, params: Params) -> Replica | None:
+        """Return the state of the replica, which runs on the member that holds the writer role."""
+        writer = self.agents.get(self.writer_node(params))
+        return writer.replica if writer is not None else None
+
     def writer_node(self, params: Params) -> str:
         """Return the node that holds the writer role, or an empty string if there is none."""
         return writer_among(params, self.agents) if self.agents else ""
@@ -103,6 +120,11 @@ class ReplicationPair:
         return row if row is not None and row.source == self.source.owner else None
 
     @property
+    def is_replaced(self) -> bool:
+        """Whether this cluster is a lost source, which is read-only because the other cluster took over from it."""
+        return self.standby.row == SourceRow(REPLACED_PREFIX + self.source.owner)
+
+    @property
     def last_applied_seqno(self) -> int:
         """The sequence number of the last source transaction that the standby has applied."""
         return highest_seqno(self.standby.position, self.source.domain)
@@ -127,10 +149,17 @@ class ReplicationPair:
             where=", ".join(self.standby.members),
             wanted=wanted,
             seen=seen,
-            next=f"save any data that you need from the standby; then: swarmbook backup {shell_quoted(self.source.file)}; "
-            f"then: swarmbook restore PARAMS --of {self.source.params.cluster}; then: swarmbook standby PARAMS",
+            next=f"save any data that you need from the standby; then: {reseed_commands(self.source)}",
             code=Code.STANDBY_DIVERGED,
         )
+
+
+def reseed_commands(source: Source) -> str:
+    """Return the commands that replace a standby's data with a new copy of its source."""
+    return (
+        f"swarmbook backup {shell_quoted(source.file)}; then: swarmbook restore PARAMS --of {source.params.cluster}; "
+        "then: swarmbook standby PARAMS"
+    )
 
 
 def _ask_all_members[T](book: Book, ask: Callable[[Host], T]) -> dict[str, T | SwarmbookError]:
@@ -211,6 +240,48 @@ def find_local_writes(book: Book, standby: ClusterState, source: Source) -> dict
         if writes is not None:
             by_node[node] = writes
     return by_node
+
+
+def wait_until_read_only(book: Book, next_command: str = "swarmbook status PARAMS") -> int:
+    """Wait until a cluster serves read-only, and return the sequence number of its last transaction."""
+
+    def poll() -> tuple[bool, str | int]:
+        state, why = observe_cluster(book, gtid_domain_id(book.params))
+        if state.writable_nodes or not state.members:
+            return False, f"open: {', '.join(state.writable_nodes)}; {why}"
+        return True, state.last_own_seqno
+
+    last = wait_for(
+        f"{book.cluster.name} is read-only",
+        poll,
+        timeout_s=book.params.wait_timeout,
+        where=f"cluster {book.cluster.name}",
+        next=next_command,
+        first_s=0.1,
+    )
+    return int(last)
+
+
+def wait_until_applied(book: Book, domain: int, last: int, *, and_received: bool = False) -> None:
+    """Wait until a standby has applied transaction ``last``, and optionally all that it has received."""
+
+    def poll() -> tuple[bool, str]:
+        standby, _ = observe_cluster(book, gtid_domain_id(book.params))
+        replica = standby.replica(book.params)
+        received = highest_seqno(replica.received, domain) if replica is not None and and_received else 0
+        position = highest_seqno(standby.position, domain)
+        goal = max(last, received)
+        return position >= goal, f"transaction {position} of {goal}"
+
+    wait_for(
+        "the standby has applied all of the source's transactions",
+        poll,
+        timeout_s=book.params.wait_timeout,
+        where=f"cluster {book.cluster.name}",
+        next="swarmbook explain standby-lags",
+        code=Code.STANDBY_LAGS,
+        first_s=0.1,
+    )
 
 
 def write_source_row(book: Book, side: ClusterState, row: SourceRow) -> None:

@@ -15,6 +15,9 @@ from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
+#: Precedes the new source in the row of a lost source. Such a cluster may have commits that the new source lacks, so it
+#: cannot replicate without a restore.
+REPLACED_PREFIX = "replaced.by/"
 _GTID = re.compile(r"[0-9]{1,10}-[0-9]{1,10}-[0-9]{1,19}")
 _ADDRESS_LIST = re.compile(r"[0-9A-Fa-f.:\[\] ]{0,1000}")
 _SAFE_NAME = re.compile(r"[A-Za-z0-9._/-]{0,200}")

@@ -116,7 +116,7 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
     # Keep the old secrets if a node is excluded from this run, because its service may still use them.
     if old and not observed.left_out:
         changes.append(Change("cluster", Action.REMOVE_SECRETS, names=old))
-    return changes + plan_ca_replacements(desired.rotating_cas)
+    return observed.replacement.plan() + changes + plan_ca_replacements(desired.rotating_cas)
 
 
 def _is_writer(member: Member) -> bool:

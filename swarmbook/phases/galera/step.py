@@ -28,6 +28,7 @@ from swarmbook.components.galera.stack import GaleraStack, build_stack, stack_do
 from swarmbook.components.galera.states import show_state_timeline
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
+from swarmbook.components.standby.replaced_source import fence_replaced_source, observe_replacement
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.updates import stopping_services
 from swarmbook.model.change import Action, Change, Todo
@@ -103,6 +104,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             if params.mariadb_sizing == "auto"
             else {},
             updating=stopping_services(updating, tasks),
+            replacement=observe_replacement(book),
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:
@@ -115,6 +117,8 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
         return plan_galera(wanted, seen)
 
     def apply(self, book: Book, wanted: GaleraStack, seen: Galera, changes: list[Change]) -> Galera:
+        if any(change.action is Action.FENCE_SOURCE for change in changes):  # do not accept writes during the restarts
+            fence_replaced_source(book)
         if _can_rotate_in_place(wanted, seen, changes):
             while wanted.rotating_cas and load_interim_certificates(book, wanted) and self.advance(book):
                 wanted = self.want(book, seen)
@@ -156,6 +160,8 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
                 operations.wait_until_synced(seen.about_to_restart, updating=True)
                 operations.join(joining)
                 operations.wait_until_synced(awaited)
+            if todo.take(Action.FENCE_SOURCE):  # the members may have started only now
+                fence_replaced_source(book)
             operations.update([c.host for c in todo.take(Action.UPDATE_MEMBER)])
             for change in todo.take(Action.REMOVE_SECRETS):
                 stack.remove_secrets(book, require_swarm(book), change.names)
@@ -236,7 +242,8 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             node, snapshot = ahead.restored
             new = Member(image=True, folder=True)
             founder = {node: replace(new, data=True, restored=snapshot)}
-            return replace(known, members={name: founder.get(name, new) for name in params.members()})
+            members = {name: founder.get(name, new) for name in params.members()}
+            return replace(known, members=members, replacement=replace(known.replacement, is_fenced=False))
         return replace(
             known, members={name: known.members.get(name) or Member(image=True) for name in params.members()}
         )

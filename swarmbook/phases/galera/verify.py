@@ -26,6 +26,8 @@ from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.replication_source import replication_source_probe
 from swarmbook.components.galera.sql import address_of, connect
 from swarmbook.components.galera.tables import check_replicated, unsafe_tables_probe
+from swarmbook.components.standby.checks import source_checks
+from swarmbook.components.standby.replaced_source import find_second_writer
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.corrections import HAS_CORRECTIONS, mode_checks
@@ -306,8 +308,11 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
 def check_replication(book: Book) -> CheckTable:
     """Write a test row, read it on all members, and delete it.
 
-    The row is written on the writer if there is one, and otherwise on each member.
+    The row is written on the writer if there is one, and otherwise on each member. A standby is checked without a write,
+    and with ``verify_deep`` it is compared with its source.
     """
+    if second_writer := find_second_writer(book):
+        return second_writer.checks()
     members = book.params.members()
     timeout_s = scaled(_WRITABLE_TIMEOUT_S, book.params.wait_timeout)
     with contextlib.ExitStack() as stack:
@@ -315,7 +320,12 @@ def check_replication(book: Book) -> CheckTable:
         connections = fan_out(lambda name: stack.enter_context(connect(book, name)), {name: name for name in members})
         cursors = {name: stack.enter_context(connection.cursor()) for name, connection in connections.items()}
         if source := book.fleet[members[0]].ask(replication_source_probe(service_name(book.params, members[0]))):
-            return CheckTable(_standby_checks(cursors, source, timeout_s))
+            checks = _standby_checks(cursors, source, timeout_s)
+            stack.close()
+            if not all(check.ok for check in checks):
+                return CheckTable(checks)
+            comparison = source_checks(book)
+            return comparison.with_checks([*checks, *comparison.checks])
         writable = _wait_for_writable(cursors, timeout_s)
         # All members are writable without an endpoint. After notebook 20, only the writer is.
         writable_check = Check(

@@ -19,9 +19,11 @@ from swarmbook.components.galera.members import (
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.transfers import TransferProgress
 from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.standby.replaced_source import fence_replaced_source, observe_replacement
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.replaced_source import Replacement
 from swarmbook.phases.recovery.collect import collect_states
 from swarmbook.phases.recovery.decide import MemberState, Position, Verdict, decide, force_member, lost_transactions
 from swarmbook.phases.recovery.probe import known_positions, member_state_probe
@@ -37,6 +39,7 @@ class Outage:
 
     members: Mapping[str, MemberState]
     known_positions: Mapping[str, Position] = field(default_factory=dict)
+    replacement: Replacement = field(default_factory=Replacement)
 
 
 def describe_member(member: MemberState) -> str:
@@ -89,7 +92,7 @@ class Recover(Step[Outage, Verdict]):
         return len(book.params.members())
 
     def observe(self, book: Book) -> Outage:
-        return Outage(collect_states(book), known_positions(book))
+        return Outage(collect_states(book), known_positions(book), observe_replacement(book))
 
     def want(self, book: Book, seen: Outage) -> Verdict:
         requested = book.params.recover_member
@@ -113,7 +116,7 @@ class Recover(Step[Outage, Verdict]):
                 return []
             # An interrupted run may already have bootstrapped, so wait for the remaining members.
             pending = [name for name, member in seen.members.items() if member.data and not member.serves]
-            return [Change(name, Action.AWAIT_MEMBER) for name in pending]
+            return [*seen.replacement.plan(), *(Change(name, Action.AWAIT_MEMBER) for name in pending)]
         chosen = seen.members[wanted.chosen]
         lost = _loss_confirmation(wanted)
         changes = [
@@ -127,6 +130,7 @@ class Recover(Step[Outage, Verdict]):
                 because=wanted.why,
             )
         ]
+        changes += seen.replacement.plan()
         changes += [
             Change(name, Action.REJOIN, transactions="all" if missing is None else str(missing))
             for name, missing in wanted.behind.items()
@@ -140,6 +144,8 @@ class Recover(Step[Outage, Verdict]):
                     _promote_running_server(book, change.host, change.position)
                 else:
                     _bootstrap(book, wanted, seen)
+            if todo.take(Action.FENCE_SOURCE):
+                fence_replaced_source(book)
             pending = [*todo.take(Action.REJOIN), *todo.take(Action.AWAIT_MEMBER)]
             _rejoin(book, [change.host for change in pending], wanted.legacy_non_primary)
         # If no bootstrap was needed, remove any recovery instructions that an interrupted run left.

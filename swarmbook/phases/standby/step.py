@@ -4,10 +4,11 @@ from dataclasses import dataclass, replace
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, WorldError
-from swarmbook.base.text import shell_quoted
+from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
+from swarmbook.components.backup.repository import owner_of
 from swarmbook.components.galera.members import member_name, sql_command
 from swarmbook.components.galera.replication_source import gtid_domain_id, replication_login, source_book
 from swarmbook.components.galera.source_connection import require_source_connection
@@ -21,6 +22,7 @@ from swarmbook.components.standby.pair import (
     write_source_row,
 )
 from swarmbook.components.standby.probe import SourceRow, gtids_without_domains
+from swarmbook.components.standby.replaced_source import forget_successor, successor_of
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import highest_seqno
@@ -182,13 +184,16 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
                     source_uuid=seen.upstream.cluster_uuid,
                 )
                 write_source_row(book, seen.standby, row)
+                # An earlier takeover in either direction has ended.
+                forget_successor(book)
+                if successor_of(seen.source) == owner_of(book):
+                    forget_successor(seen.source)
         self._wait_until_replicating(book, wanted)
 
     def _wait_until_replicating(self, book: Book, wanted: DesiredReplication) -> None:
         def poll() -> tuple[bool, str]:
             standby, _ = observe_cluster(book, gtid_domain_id(book.params))
-            writer = standby.agents.get(standby.writer_node(wanted.params))
-            replica = writer.replica if writer is not None else None
+            replica = standby.replica(wanted.params)
             state = "no member is replicating" if replica is None else f"{replica.state} {replica.error}".strip()
             return replica is not None and replica.state == "runs" and not standby.writable_nodes, state
 
@@ -214,11 +219,11 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
                 )
             ]
         standby = seen.standby
-        writer_node = standby.writer_node(wanted.params)
-        replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
+        replica = standby.replica(wanted.params)
         rows = [
             equal("cluster", "replication source", seen.source.owner, _source_name(seen)),
             equal("cluster", "replica state", "runs", replica.state if replica is not None else "none"),
+            Check("cluster", "replication lag", wanted="-", seen=_describe_lag(seen, wanted.params), ok=True),
         ]
         return [
             *rows,
@@ -262,6 +267,15 @@ def _fence_new_standby(book: Book, seen: ReplicationPair) -> str:
         raise
 
 
+def _describe_lag(pair: ReplicationPair, params: Params) -> str:
+    replica = pair.standby.replica(params)
+    seconds = "unknown" if replica is None or replica.seconds is None else f"{replica.seconds} s"
+    if pair.upstream is None or pair.row is None:
+        return seconds
+    behind = max(0, pair.upstream.last_own_seqno - pair.last_applied_seqno)
+    return f"{seconds}; {format_count(behind, 'transaction')} behind"
+
+
 def _source_name(seen: ReplicationPair) -> str:
     return seen.row.source if seen.row is not None and seen.row.replicates else "none"
 
@@ -285,7 +299,7 @@ def lag(book: Book) -> Table:
     upstream = pair.upstream
     domain = pair.source.domain
     writer_node = standby.writer_node(book.params)
-    replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
+    replica = standby.replica(book.params)
     row = pair.row
     if row is None:
         follows = "not replicating yet"

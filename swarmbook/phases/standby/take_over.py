@@ -1,6 +1,7 @@
 """Promote a standby."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
@@ -11,14 +12,24 @@ from swarmbook.book.step import Step
 from swarmbook.components.galera.gtid_numbers import skip_used_numbers
 from swarmbook.components.galera.members import member_name
 from swarmbook.components.galera.replication_source import gtid_domain_id, source_book
+from swarmbook.components.standby.checks import new_comparison_checks
+from swarmbook.components.standby.last_comparison import (
+    LastComparison,
+    describe_comparison,
+    read_comparison,
+    save_comparison,
+)
 from swarmbook.components.standby.pair import (
     ClusterState,
     ReplicationPair,
     observe_cluster,
     observe_pair,
+    wait_until_applied,
+    wait_until_read_only,
     write_source_row,
 )
 from swarmbook.components.standby.probe import SourceRow
+from swarmbook.components.standby.replaced_source import forget_successor, record_successor, successor_of
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check
 from swarmbook.model.gtids import highest_seqno
@@ -26,15 +37,24 @@ from swarmbook.params import Params
 
 #: The maximum replication lag for a switchover, in seconds. Writes are blocked until the standby catches up.
 MAX_LAG_S = 30
+#: A switchover relies on a comparison of this age, such as that of the notebook's previous step.
+_MAX_COMPARISON_AGE = timedelta(minutes=1)
 
 
 @dataclass(frozen=True)
 class DesiredPromotion:
-    """The takeover mode (``no``, ``switch`` or ``lost``), and the standby's ``CLUSTER/DATABASE``."""
+    """The takeover mode (``no``, ``switch`` or ``lost``), and the standby's ``CLUSTER/DATABASE``.
+
+    Args:
+        last_comparison: The last comparison of the standby with its source.
+        is_recorded: One of the clusters' folders records a takeover.
+    """
 
     params: Params
     method: str
     standby_name: str
+    last_comparison: LastComparison | None = None
+    is_recorded: bool = True
 
 
 class TakeOver(Step[ReplicationPair, DesiredPromotion]):
@@ -43,6 +63,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
     Raises:
         OutOfOrder: This cluster is not replicating.
         WorldError: A lost source still accepts writes, a source to fence does not respond, or the lag is too high.
+        CheckFailed: Before a switchover, the standby differs from its source, or cannot be compared with it.
         ConfirmationMissing: ``confirm`` is not ``PROMOTE``.
         WaitTimeout: The source's commits do not arrive. The source is then made writable again.
     """
@@ -57,16 +78,26 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
 
     def want(self, book: Book, seen: ReplicationPair) -> DesiredPromotion:
         return DesiredPromotion(
-            book.params, book.params.takeover, f"{book.cluster.name}/{book.params.mariadb_cluster_name}"
+            params=book.params,
+            method=book.params.takeover,
+            standby_name=f"{book.cluster.name}/{book.params.mariadb_cluster_name}",
+            last_comparison=read_comparison(book, seen.standby),
+            is_recorded=bool(successor_of(seen.source) or successor_of(book)),
         )
 
     def plan(self, wanted: DesiredPromotion, seen: ReplicationPair) -> list[Change]:
-        if wanted.method == "no" or (seen.row is not None and not seen.row.enabled):
+        if wanted.method == "no":
             return []
         source = seen.source.owner
+        if seen.row is not None and not seen.row.enabled:
+            # The source's folder lacks the record if the takeover ran in another copy of it, or in release 0.6.0.
+            if wanted.method == "lost" and not wanted.is_recorded and not (seen.upstream and seen.upstream.is_fenced):
+                return [_promotion(wanted, source, f"the next run of {source} makes it read-only")]
+            return []
         # After a switchover, the old source is fenced and does not replicate yet. It may still take over again if the
         # new source is lost.
-        if seen.row is None or not (seen.row.replicates or wanted.method == "lost"):
+        is_fenced_source = seen.row is not None or seen.is_replaced
+        if not (seen.row is not None and seen.row.replicates) and not (is_fenced_source and wanted.method == "lost"):
             raise OutOfOrder(
                 f"this cluster is not replicating from {source}, so it cannot take over",
                 where=f"cluster {wanted.params.cluster}",
@@ -92,28 +123,27 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
                     next="swarmbook standby PARAMS --take-over switch",
                     code=Code.STANDBY_LAGS,
                 )
-            because = f"the source's commits after transaction {seen.last_applied_seqno} are lost unless they have already been received"
-        return [
-            *changes,
-            Change(
-                "cluster", Action.TAKE_OVER, source=source, method=wanted.method, word=Word.PROMOTE, because=because
-            ),
-        ]
+            because = (
+                f"the source's commits after transaction {seen.last_applied_seqno} are lost unless they have already been "
+                f"received; compared with the source, the rows were {describe_comparison(wanted.last_comparison)}"
+            )
+        return [*changes, _promotion(wanted, source, because)]
 
     def apply(self, book: Book, wanted: DesiredPromotion, seen: ReplicationPair, changes: list[Change]) -> None:
         source = seen.source
-        row = seen.row
-        assert row is not None
+        row = seen.row or SourceRow(source.owner)
         with Todo(changes) as todo:
             must_fence = todo.take(Action.FENCE_SOURCE)
             for change in todo.take(Action.TAKE_OVER):
                 if change.method == "switch":
+                    seen = _require_equal_rows(book, seen, wanted) if must_fence else seen
                     _switch_over(book, seen, wanted, bool(must_fence))
                 else:
-                    _wait_until_applied(book, source.domain, 0, wanted)
-                write_source_row(
-                    book, seen.standby, SourceRow(row.source, row.hosts, row.login, row.start_gtids, enabled=False)
-                )
+                    wait_until_applied(book, source.domain, 0, and_received=True)
+                # An interruption after this line leaves no writer, instead of two.
+                record_successor(source, wanted.standby_name)
+                forget_successor(book)
+                write_source_row(book, seen.standby, replace(row, enabled=False, source_uuid=""))
 
         def poll() -> tuple[bool, str]:
             standby, _ = observe_cluster(book, gtid_domain_id(book.params))
@@ -129,18 +159,12 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         )
 
     def verify(self, wanted: DesiredPromotion, seen: ReplicationPair) -> list[Check]:
+        if wanted.method == "no":
+            return [Check("cluster", "promotion", wanted="-", seen="skipped, because takeover is no", ok=True)]
         standby = seen.standby
         row = seen.row
         if row is None or row.enabled:
-            return [
-                Check(
-                    "cluster",
-                    "accepts writes",
-                    wanted="no (standby cluster)",
-                    seen="no" if not standby.writable_nodes else "yes",
-                    ok=not standby.writable_nodes,
-                )
-            ]
+            return [Check("cluster", "accepts writes", wanted="only the writer", seen="not promoted", ok=False)]
         writer_node = standby.writer_node(wanted.params)
         only_writer = [writer_node] == standby.writable_nodes
         writable_members = ", ".join(member_name(wanted.params, node) for node in standby.writable_nodes) or "none"
@@ -174,12 +198,38 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
                     wanted="no",
                     seen=", ".join(upstream.writable_nodes) or "no",
                     ok=not upstream.writable_nodes,
+                    code=Code.SECOND_WRITER if upstream.writable_nodes else Code.CHECK_FAILED,
                 )
             )
         return rows
 
 
 take_over = TakeOver()
+
+
+def _promotion(wanted: DesiredPromotion, source: str, because: str) -> Change:
+    return Change("cluster", Action.TAKE_OVER, source=source, method=wanted.method, word=Word.PROMOTE, because=because)
+
+
+def begins_switchover(book: Book, seen: ReplicationPair) -> bool:
+    """Tell whether :data:`take_over` would make the source read-only. An interrupted switchover has already done so."""
+    changes = take_over.plan(take_over.want(book, seen), seen)
+    return any(change.action is Action.FENCE_SOURCE for change in changes)
+
+
+def _require_equal_rows(book: Book, seen: ReplicationPair, wanted: DesiredPromotion) -> ReplicationPair:
+    """Refuse a switchover unless a comparison has just found no difference. Return the state after that comparison."""
+    last = wanted.last_comparison
+    if last is None or last.differences or not timedelta(0) <= datetime.now(UTC) - last.time <= _MAX_COMPARISON_AGE:
+        new_comparison_checks(book, seen).raise_for_failures("")
+        seen = observe_pair(book)
+        _require_low_lag(wanted, seen)
+        last = read_comparison(book, seen.standby)
+    assert last is not None and seen.upstream is not None
+    # The result also holds for the source, which becomes the standby.
+    with source_book(book, seen.source) as source_side:
+        save_comparison(source_side, seen.upstream.members, last)
+    return seen
 
 
 def _is_fenced_for(upstream: ClusterState, owner: str) -> bool:
@@ -202,7 +252,7 @@ def _require_low_lag(wanted: DesiredPromotion, seen: ReplicationPair) -> None:
             code=Code.STANDBY_CANNOT_READ,
         )
     writer_node = standby.writer_node(wanted.params)
-    replica = standby.agents[writer_node].replica if writer_node in standby.agents else None
+    replica = standby.replica(wanted.params)
     if replica is None or replica.state != "runs" or (replica.seconds or 0) > MAX_LAG_S:
         seconds = "" if replica is None or replica.seconds is None else f", {replica.seconds} s behind"
         actual = "no replica"
@@ -242,8 +292,8 @@ def _switch_over(book: Book, seen: ReplicationPair, wanted: DesiredPromotion, mu
                         source_uuid=seen.standby.cluster_uuid,
                     ),
                 )
-            last = _wait_until_fenced(source_side, seen)
-            _wait_until_applied(book, seen.source.domain, last, wanted)
+            last = wait_until_read_only(source_side, f"swarmbook status {shell_quoted(seen.source.file)}")
+            wait_until_applied(book, seen.source.domain, last, and_received=True)
         except SwarmbookError, KeyboardInterrupt:
             write_source_row(source_side, seen.upstream, SourceRow(wanted.standby_name, enabled=False))
             raise
@@ -271,47 +321,3 @@ def _advance_past_source(book: Book, seen: ReplicationPair) -> int:
         next="swarmbook status PARAMS",
     )
     return max(numbers)
-
-
-def _wait_until_fenced(source_side: Book, seen: ReplicationPair) -> int:
-    """Wait until the source is read-only, and return the sequence number of its last transaction."""
-
-    def poll() -> tuple[bool, str | int]:
-        upstream, why = observe_cluster(source_side, seen.source.domain)
-        if upstream.writable_nodes or not upstream.members:
-            return False, f"open: {', '.join(upstream.writable_nodes)}; {why}"
-        return True, upstream.last_own_seqno
-
-    last = wait_for(
-        f"{seen.source.owner} is read-only",
-        poll,
-        timeout_s=source_side.params.wait_timeout,
-        where=f"cluster {seen.source.params.cluster}",
-        next=f"swarmbook status {shell_quoted(seen.source.file)}",
-        first_s=0.1,
-    )
-    return int(last)
-
-
-def _wait_until_applied(book: Book, domain: int, last: int, wanted: DesiredPromotion) -> None:
-    """Wait until the standby has applied transaction ``last`` and everything that it has received."""
-
-    def poll() -> tuple[bool, str]:
-        standby, _ = observe_cluster(book, gtid_domain_id(book.params))
-        writer = standby.agents.get(standby.writer_node(wanted.params))
-        received = (
-            highest_seqno(writer.replica.received, domain) if writer is not None and writer.replica is not None else 0
-        )
-        position = highest_seqno(standby.position, domain)
-        goal = max(last, received)
-        return position >= goal, f"transaction {position} of {goal}"
-
-    wait_for(
-        "the standby has applied all of the source's transactions",
-        poll,
-        timeout_s=book.params.wait_timeout,
-        where=f"cluster {book.cluster.name}",
-        next="swarmbook explain standby-lags",
-        code=Code.STANDBY_LAGS,
-        first_s=0.1,
-    )

@@ -11,7 +11,7 @@ from swarmbook.components.galera.replication_source import Source, gtid_domain_i
 from swarmbook.components.galera.users import Login
 from swarmbook.components.standby.local_writes import read_local_writes
 from swarmbook.components.standby.pair import ClusterState, ReplicationPair
-from swarmbook.components.standby.probe import MemberReplication, SourceRow, read_member
+from swarmbook.components.standby.probe import REPLACED_PREFIX, MemberReplication, SourceRow, read_member
 from swarmbook.model.change import Action, Word
 from swarmbook.params import Params
 from swarmbook.phases.standby.step import DesiredReplication, StartReplication, start_position
@@ -249,3 +249,26 @@ def test_a_members_replication_state_is_parsed_and_validated() -> None:
     ):
         with pytest.raises(ValueError, match="invalid "):
             read_member({**facts, key: value})
+
+
+def promotion(method, **changes):
+    return DesiredPromotion(STANDBY_PARAMS, method, "near/galera", **changes)
+
+
+def test_a_lost_source_needs_a_restore_before_it_replicates_but_can_take_over_again():
+    lost = pair(row=SourceRow(REPLACED_PREFIX + OWNER), upstream=None)
+    assert [change.action for change in TakeOver().plan(promotion("lost"), lost)] == [Action.TAKE_OVER]
+    with raises(Code.STANDBY_NOT_SEEDED):
+        start_position(pair(row=SourceRow(REPLACED_PREFIX + OWNER)))
+
+
+@pytest.mark.parametrize(("is_recorded", "actions"), [(True, []), (False, [Action.TAKE_OVER])])
+def test_repeating_a_failover_records_it_if_no_folder_has_the_record(is_recorded, actions):
+    promoted = pair(row=SourceRow(OWNER, "10.0.0.1:3306", enabled=False))
+    changes = TakeOver().plan(promotion("lost", is_recorded=is_recorded), promoted)
+    assert [change.action for change in changes] == actions
+
+
+def test_the_confirmation_of_a_failover_says_that_the_rows_were_not_compared():
+    (change,) = TakeOver().plan(promotion("lost"), pair(row=SourceRow(OWNER, "10.0.0.1:3306"), upstream=None))
+    assert change.because.endswith("not compared yet")
