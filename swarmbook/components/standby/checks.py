@@ -51,12 +51,12 @@ def new_comparison_checks(book: Book, pair: ReplicationPair, *, required: bool =
     return CheckTable(checks, next=reseed_commands(pair.source))
 
 
-def source_checks(book: Book) -> CheckTable:
-    """Check a standby's last comparison, or compare it now if ``verify_deep`` is set. Empty for any other cluster."""
+def source_checks(book: Book, *, compare_now: bool) -> CheckTable:
+    """Compare a standby with its source, or check its last comparison. Empty for any other cluster."""
     standby, _ = observe_cluster(book, gtid_domain_id(book.params))
     if not standby.is_standby:
         return CheckTable([])
-    if book.params.verify_deep:
+    if compare_now:
         return new_comparison_checks(book, observe_pair(book))
     # A missing comparison must not stop a run, such as that of an upgrade.
     return last_comparison_checks(read_comparison(book, standby), required=book.checks_only)

@@ -73,7 +73,7 @@ def _member_count(book: Book) -> int:
 def check_members(book: Book) -> CheckTable:
     """Check every member's Galera state and TLS settings, compare the members' schemas, and report account drift.
 
-    With ``verify_deep``, also compare the members' rows.
+    With ``verify_deep``, also compare the members' rows, and compare a standby with its source.
     """
     members = book.params.members()
     network = overlay_checks(book, {name: docker_ps_command(service_name(book.params, name)) for name in members})
@@ -155,6 +155,12 @@ def check_members(book: Book) -> CheckTable:
             book.cluster, book.params.mariadb_cluster_name, {name: _position(reports[name]) for name in reports}
         )
     rows += mode_checks({name: report.has_corrections for name, report in reports.items()})
+    if book.params.verify_deep and all(row.ok for row in rows):
+        comparison = source_checks(book, compare_now=True)
+        rows += comparison.checks
+        # A standby's members can differ from each other too, but only its source tells which rows are right.
+        if any(check.code is Code.STANDBY_DIFFERS for check in comparison.failed):
+            return comparison.with_checks(rows)
     # Compare only if all members are ready. A member outside the primary component cannot catch up with the others, and
     # has already failed a check.
     if len(members) > 1 and all(report.status["wsrep_ready"] == "ON" for report in reports.values()):
@@ -308,8 +314,7 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
 def check_replication(book: Book) -> CheckTable:
     """Write a test row, read it on all members, and delete it.
 
-    The row is written on the writer if there is one, and otherwise on each member. A standby is checked without a write,
-    and with ``verify_deep`` it is compared with its source.
+    The row is written on the writer if there is one, and otherwise on each member. A standby is checked without a write.
     """
     if second_writer := find_second_writer(book):
         return second_writer.checks()
@@ -321,10 +326,9 @@ def check_replication(book: Book) -> CheckTable:
         cursors = {name: stack.enter_context(connection.cursor()) for name, connection in connections.items()}
         if source := book.fleet[members[0]].ask(replication_source_probe(service_name(book.params, members[0]))):
             checks = _standby_checks(cursors, source, timeout_s)
-            stack.close()
             if not all(check.ok for check in checks):
                 return CheckTable(checks)
-            comparison = source_checks(book)
+            comparison = source_checks(book, compare_now=False)
             return comparison.with_checks([*checks, *comparison.checks])
         writable = _wait_for_writable(cursors, timeout_s)
         # All members are writable without an endpoint. After notebook 20, only the writer is.
