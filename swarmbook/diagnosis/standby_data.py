@@ -24,7 +24,7 @@ def comparison_status(book: Book, rows: list[NodeStatus]) -> tuple[str, list[Pro
         return f"{summary}. To compare them: {COMPARE_COMMAND}", []
     if last.differences:
         advice = f"To seed the standby again: swarmbook explain {Code.STANDBY_DIFFERS}"
-        return "", [Problem(Code.STANDBY_DIFFERS.value, summary, advice)]
+        return "", [Problem(Code.STANDBY_DIFFERS, summary, advice)]
     return summary, []
 
 
@@ -34,4 +34,4 @@ def second_writer_problems(book: Book, rows: list[NodeStatus]) -> list[Problem]:
         return []
     reason = f"{found.source} accepts writes, although {found.successor} has taken over from it."
     advice = f"To make it read-only: {found.command}\nFor help: swarmbook explain {Code.SECOND_WRITER}"
-    return [Problem(Code.SECOND_WRITER.value, reason, advice)]
+    return [Problem(Code.SECOND_WRITER, reason, advice)]
