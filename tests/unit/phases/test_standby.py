@@ -60,8 +60,8 @@ def desired(how: str = "no") -> DesiredReplication:
     return DesiredReplication(STANDBY_PARAMS, SourceRow(OWNER, " ".join(SOURCE.hosts()), NAME), LOGIN, how != "no")
 
 
-def promotion(how: str) -> DesiredPromotion:
-    return DesiredPromotion(STANDBY_PARAMS, how, "near/galera")
+def promotion(how, **changes):
+    return DesiredPromotion(STANDBY_PARAMS, how, "near/galera", **changes)
 
 
 def test_two_clusters_have_different_gtid_domains() -> None:
@@ -249,10 +249,6 @@ def test_a_members_replication_state_is_parsed_and_validated() -> None:
     ):
         with pytest.raises(ValueError, match="invalid "):
             read_member({**facts, key: value})
-
-
-def promotion(method, **changes):
-    return DesiredPromotion(STANDBY_PARAMS, method, "near/galera", **changes)
 
 
 def test_a_lost_source_needs_a_restore_before_it_replicates_but_can_take_over_again():
