@@ -28,7 +28,7 @@ for module in (provision, swarm, consul, galera):
 @pytest.mark.parametrize("query", QUERIES)
 def test_a_query_has_an_example_and_a_public_return_type(query):
     assert ">>>" in query.__doc__
-    assert inspect.signature(query).return_annotation in ("pandas.DataFrame", "str")
+    assert inspect.signature(query).return_annotation in ("pandas.DataFrame", str)
 
 
 @pytest.mark.parametrize("query", QUERIES)
