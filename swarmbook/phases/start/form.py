@@ -31,7 +31,7 @@ def _inline_yaml(value: Any) -> str:
     return (
         str(yaml.safe_dump(value, default_flow_style=True, width=10**6, allow_unicode=True))
         .removesuffix("...\n")
-        .strip()
+        .removesuffix("\n")
     )
 
 

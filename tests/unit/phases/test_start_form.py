@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 import yaml
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from swarmbook.book.book import Book
@@ -57,6 +57,7 @@ VALUES = st.fixed_dictionaries(
 
 
 @pytest.mark.slow
+@example({"ssh_key_file": "\xa0"}, "")
 @given(VALUES, st.sampled_from([FILE, "", "# nothing\n", "nodes:\n- a1\n- b1\nswarm_managers: 1\n"]))
 def test_rewritten_parameters_load_with_the_same_values(values: dict[str, Any], text: str) -> None:
     read = yaml.safe_load(update_params_text(text, values)) or {}
