@@ -87,10 +87,10 @@ def _time_by_hand(lab: Lab) -> tuple[float, float]:
     return backup_s, restore_s
 
 
-def _step_seconds(lab: Lab, id: str) -> float:
+def _step_seconds(lab: Lab, title: str) -> float:
     summary = json.loads((lab.newest / "summary.json").read_text("utf-8"))
     steps = (step for chapter in summary["chapters"] for step in chapter["steps"])
-    return next(float(step["seconds"]) for step in steps if step["title"] == id)
+    return next(float(step["seconds"]) for step in steps if step["title"] == title)
 
 
 def measure_round(lab: Lab) -> dict[str, tuple[float, float, float]]:
@@ -100,9 +100,9 @@ def measure_round(lab: Lab) -> dict[str, tuple[float, float, float]]:
     repository = {"backup_repository": str(lab.home / secrets.token_hex(4))}
     lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | repository), "utf-8")
     command_s = lab.command("backup")
-    backup = backup_s, _step_seconds(lab, "Take one"), command_s
+    backup = backup_s, _step_seconds(lab, "Take a backup"), command_s
     command_s = lab.command("restore", "--yes")
-    return {"backup": backup, "restore": (restore_s, _step_seconds(lab, "Fetch, prepare, put in place"), command_s)}
+    return {"backup": backup, "restore": (restore_s, _step_seconds(lab, "Restore the backup"), command_s)}
 
 
 def main() -> None:

@@ -16,7 +16,6 @@ from benchmarks.sampler import Sample
 from swarmbook.base.calls import Call, CallKind
 from swarmbook.base.markup import Markup, tag
 from swarmbook.base.text import natural_sort_key, truncate
-from swarmbook.model.phases import step_title
 from swarmbook.model.record import Record
 from swarmbook.render.drawing import merge_spans, picture, text_at, total_duration
 from tools.lab import columns
@@ -135,7 +134,7 @@ class Profile:
 def profile(record: Record, counted: Measurements, cores: int) -> Profile:
     """Attribute the measurements to a run's steps."""
     steps = (
-        _cost(f"{step.number} {step_title(step.title)}", step.began, step.began + step.seconds, counted)
+        _cost(f"{step.number} {step.title}", step.began, step.began + step.seconds, counted)
         for step in record.steps
         if step.began
     )
@@ -266,7 +265,7 @@ def svg(record: Record, counted: Measurements, run_profile: Profile, title: str)
                     y,
                     16,
                     scale,
-                    f"{step_title(step.title)}: {step.seconds:.1f} s",
+                    f"{step.title}: {step.seconds:.1f} s",
                 )
             drawn += _work_labels(
                 sum((s.work for s in run_profile.steps if s.what.startswith(chapter.number)), ResourceUsage()), y + 13

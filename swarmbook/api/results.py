@@ -7,7 +7,6 @@ lazy import pandas
 
 from swarmbook.model.plan import Plan
 from swarmbook.model.record import Record
-from swarmbook.model.registry import plan_title
 from swarmbook.render.changes import sentence
 lazy from swarmbook.record.reader import read_record
 
@@ -25,7 +24,7 @@ class PlanResult(Plan):
         """
         rows = []
         for step in self.steps:
-            start = (step.phase, plan_title(step.step, step.phase))
+            start = (step.phase, step.step)
             rows += [
                 (*start, change.host, sentence(change), change.word.value if change.word else "")
                 for change in step.changes
@@ -60,7 +59,8 @@ class Run:
     def checks(self) -> pandas.DataFrame:
         """One row per check: notebook, step, host, check, expected, actual and ok."""
         rows = [
-            (step.number, step.heading, check.host, *check.displayed(), check.ok) for step, check in self.record.checks
+            (step.number, step.heading, check.host, check.name, check.wanted, check.seen, check.ok)
+            for step, check in self.record.checks
         ]
         columns = ["notebook", "step", "host", "check", "expected", "actual", "ok"]
         return pandas.DataFrame(rows, columns=columns).astype({"ok": bool})

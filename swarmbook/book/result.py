@@ -49,7 +49,10 @@ class StepResult:
         """
         if not isinstance(self.table, CheckTable):
             return self.table.frame
-        rows = [(check.host, *map(mask, check.displayed()), check.ok) for check in self.table.checks]
+        rows = [
+            (check.host, mask(check.name), mask(check.wanted), mask(check.seen), check.ok)
+            for check in self.table.checks
+        ]
         return pandas.DataFrame(rows, columns=["host", "check", "expected", "actual", "ok"]).astype({"ok": bool})
 
     def summary(self) -> str:

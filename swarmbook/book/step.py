@@ -31,8 +31,7 @@ from swarmbook.model.change import Change
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.model.deployed import Material
 from swarmbook.model.plan import Plan
-from swarmbook.model.registry import Kind, phase_of, plan_title
-from swarmbook.model.released_checks import with_released_ids
+from swarmbook.model.registry import Kind, phase_of
 from swarmbook.model.step_output import UNCALLED_MIME, uncalled_warning
 from swarmbook.params import Params
 from swarmbook.render.changes import refuse_plan_mismatch, sentence
@@ -82,8 +81,6 @@ class Step[Seen, Wanted](ABC):
         super().__init_subclass__()
         if not hasattr(cls, "name"):
             cls.name = cls.__name__
-        if "verify" in vars(cls):
-            cls.verify = with_released_ids(vars(cls)["verify"])  # type: ignore[method-assign]
 
     @abstractmethod
     def observe(self, book: Book) -> Seen:
@@ -240,7 +237,7 @@ class Step[Seen, Wanted](ABC):
                 return changes, wanted, seen
             confirm(book, changes)
             book.transcript.record_plan(self.name, [(change, sentence(change)) for change in changes])
-            purpose = f"{book.phase}: {plan_title(self.name, book.phase)}"
+            purpose = f"{book.phase}: {self.name}"
             with book.cluster.lock(purpose), self._lock_nodes(book, purpose), self._save_secrets(book, commit_staged):
                 try:
                     new_state = self.apply(book, wanted, seen, changes)
@@ -316,7 +313,7 @@ def look(
         return hosts(book)
 
     def decorate(work: Callable[[Book], Table | list[Check]]) -> Look:
-        step = Look(with_released_ids(work), count, traces, sentence)
+        step = Look(work, count, traces, sentence)
         object.__setattr__(step, "__doc__", work.__doc__)
         return step
 

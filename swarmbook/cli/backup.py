@@ -117,7 +117,7 @@ def archive(params: Params, as_json: bool) -> None:
     failed = [row for row in rows if not row.ok]
     notify(
         ", ".join(row.name for row in failed),
-        "; ".join("{0}: {2}".format(*row.displayed()) for row in failed) or "working again",
+        "; ".join(f"{row.name}: {row.seen}" for row in failed) or "working again",
     )
     table = CheckTable(rows)
     say(json.dumps(table.to_json(), indent=2) if as_json else table.to_text(terminal_width()))

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, replace
 from itertools import zip_longest
 from typing import Any
 
@@ -19,9 +19,9 @@ __all__ = ["Check", "CheckTable", "Table", "alike", "equal"]
 
 #: The style of a failed check. It sets a background, because the notebook's theme may be light or dark.
 FAILED_STYLE = "text-align: left; color: #ffffff; background-color: #b3261e; font-weight: bold"
-#: The actual values of checks that were not carried out. They are stable IDs, so this also applies to older records.
+#: The actual values of checks that were not carried out.
 _NOT_TESTED = re.compile(
-    r"not (looked at|tried|comparable|compared)\b|skipped\b|managed by the standby's source|0 of \d+ reached"
+    r"not (tested|tried|looked at|comparable|compared)\b|skipped\b|managed by the standby's source|0 of \d+ reached"
 )
 
 
@@ -36,7 +36,6 @@ class Check:
         seen: The actual value, as text.
         ok: Whether the check passed.
         code: The error code if the check fails.
-        titles: For a built-in check, the pairs of an ID in the fields above and its text for display.
     """
 
     host: str
@@ -45,7 +44,6 @@ class Check:
     seen: str
     ok: bool
     code: Code = Code.CHECK_FAILED
-    titles: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False)
 
     def __post_init__(self) -> None:
         # Convert the fields, because a user's check may pass numbers or NumPy types.
@@ -61,22 +59,11 @@ class Check:
             return "not tested"
         return "note" if self.wanted == "-" else "ok"
 
-    def displayed(self) -> tuple[str, str, str]:
-        """Return the title, the expected value and the actual value, worded for display."""
-        titles = dict(self.titles)
-        name, wanted, seen = (titles.get(text, text) for text in (self.name, self.wanted, self.seen))
-        return name, wanted, seen
-
     def to_json(self) -> dict[str, Any]:
         """Return the check as plain data. The default code is omitted."""
         data = asdict(self)
-        del data["titles"]
         code = data.pop("code")
         return data if code is Code.CHECK_FAILED else {**data, "code": code.value}
-
-    def to_record(self) -> dict[str, Any]:
-        """Return the check as a record stores it, with its titles."""
-        return {**self.to_json(), "titles": [list(pair) for pair in self.titles]}
 
 
 def equal(host: str, name: str, wanted: object, seen: object) -> Check:
@@ -137,7 +124,7 @@ def _all_equal(group: Sequence[Check]) -> bool:
 def _merge_values(group: Sequence[Check]) -> Check:
     wanted = group[0].wanted if len({check.wanted for check in group}) == 1 else "varies by host"
     ordered = sorted(group, key=lambda check: natural_sort_key(check.host))
-    values = (check.seen if check.seen == check.host else f"{check.host}: {check.displayed()[2]}" for check in ordered)
+    values = (check.seen if check.seen == check.host else f"{check.host}: {check.seen}" for check in ordered)
     return replace(group[0], wanted=wanted, seen=", ".join(values))
 
 
@@ -253,8 +240,8 @@ class CheckTable(Table):
         return CheckTable(checks, self._next)
 
     def to_text(self, width: int = 0) -> str:
-        """Render the checks with their display titles. ``columns`` and ``rows`` keep the stable IDs instead."""
-        rows = ([check.host, *check.displayed(), check.result] for check in self.checks)
+        """Render the checks in columns, with the result of each."""
+        rows = ([check.host, check.name, check.wanted, check.seen, check.result] for check in self.checks)
         return Table(["host", "check", "expected", "actual", "result"], rows).to_text(width)
 
     def to_html(self) -> Markup:
@@ -264,7 +251,7 @@ class CheckTable(Table):
         """
         rows = []
         for hosts, check in alike(self.checks):
-            words = [mask(sanitize_text(text)) for text in (hosts, *check.displayed())]
+            words = [mask(sanitize_text(text)) for text in (hosts, check.name, check.wanted, check.seen)]
             verdict = {"ok": "✔ ok", "FAILED": "✘ FAILED"}.get(check.result, check.result)
             rows.append(([verdict, *words], _LEFT_ALIGNED if check.ok else FAILED_STYLE))
         return _html(["result", "hosts", "check", "expected", "actual"], rows)
@@ -288,7 +275,8 @@ class CheckTable(Table):
         """
         if self.failed:
             seen = "\n".join(
-                "{}: {}: expected {}, actual {}".format(check.host, *check.displayed()) for check in self.failed[:20]
+                f"{check.host}: {check.name}: expected {check.wanted}, actual {check.seen}"
+                for check in self.failed[:20]
             )
             count = (
                 f"{len(self.failed)} of {format_count(len(self.checks), 'check')} failed"

@@ -35,6 +35,9 @@ FILE = "ledger.jsonl"
 #: The format of the ledger and the manifest. Since format 2, a run records the previous run and the deployed software.
 RUN_FORMAT = Format("the run", 2)
 FORMAT = RUN_FORMAT.newest
+#: The wording of steps and checks, which the first line names. Wording 2 is the text that users see. A ledger without
+#: this key has the IDs of ``old_wording.yaml``. Hashes and signatures do not depend on the wording.
+WORDING = 2
 #: The value that the first line stores as the hash of the previous line.
 INITIAL_HASH = "0" * 64
 EVENTS = frozenset(

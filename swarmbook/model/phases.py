@@ -6,9 +6,9 @@ To add a built-in phase, add an entry below, a folder or file in ``swarmbook/pha
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 
-from swarmbook.model.registry import Kind, Phase, StepEntry, phase_of, plan_title, step_title
+from swarmbook.model.registry import Kind, Phase, StepEntry, phase_of
 
-__all__ = ["PHASES", "ROTATIONS", "Kind", "PhaseId", "phase_of", "plan_title", "rotation_phases", "step_title"]
+__all__ = ["PHASES", "ROTATIONS", "Kind", "PhaseId", "phase_of", "rotation_phases"]
 
 
 class PhaseId:

@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from enum import Enum
 
 from swarmbook.base.extensions import Extension
-from swarmbook.model.released_steps import IDS_BY_TITLE, PLAN_TITLES_BY_ID, TITLES_BY_ID
 
 
 class Kind(Enum):
@@ -24,8 +23,7 @@ class StepEntry:
 
     Args:
         function: The step's path below ``swarmbook.phases``. Its cell calls ``module.function(book)``.
-        title: The step's heading in the notebook, which reports and progress lines also display.
-            It is also the step's ID in run records. To reword a released title, add it to ``released_steps.py``.
+        title: The step's heading in the notebook, which run records store, and reports and progress lines display.
     """
 
     function: str
@@ -122,8 +120,8 @@ class _RegisteredPhases(Mapping[str, Phase]):
 
 #: The built-in phases by number, in order.
 PHASES: Mapping[str, Phase] = _RegisteredPhases()
-#: The step ID of a cell that a user has added to a built-in notebook.
-CUSTOM_CELL_ID = IDS_BY_TITLE["Custom cell"]
+#: The step title of a cell that a user has added to a built-in notebook.
+CUSTOM_CELL_TITLE = "Custom cell"
 
 
 def phase_numbers(*kinds: Kind) -> list[str]:
@@ -134,18 +132,3 @@ def phase_numbers(*kinds: Kind) -> list[str]:
 def phase_of(reference: str) -> Phase:
     """Return the built-in phase with this number. For a user's notebook, return a phase of kind ``USER``."""
     return PHASES.get(reference) or Phase(reference, "", Kind.USER, ())
-
-
-def step_id(title: str) -> str:
-    """Return the ID of the step with this notebook heading. For an unknown heading, return the heading itself."""
-    return IDS_BY_TITLE.get(title, title)
-
-
-def step_title(id: str) -> str:
-    """Return the title of the step that has this ID in a run record."""
-    return TITLES_BY_ID.get(id, id)
-
-
-def plan_title(id: str, phase: str) -> str:
-    """Return the title of the step that has this ID in a plan. The steps of a user's notebook keep their names."""
-    return PLAN_TITLES_BY_ID.get(id, id) if phase in PHASES else id

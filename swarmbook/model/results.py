@@ -11,8 +11,6 @@ from swarmbook.base.text import format_count, format_hosts, truncate
 from swarmbook.model import states
 from swarmbook.model.checks import Check
 from swarmbook.model.notebooks import UserNotebook
-from swarmbook.model.registry import step_title
-from swarmbook.model.released_checks import with_titles
 from swarmbook.model.transcript import Command
 
 #: The beginning of the warning about a cell that a verification has left out.
@@ -134,17 +132,11 @@ class RecordedChange:
 _CODES: Mapping[str, Code] = {code.value: code for code in Code}
 
 
-def read_check(data: Mapping[str, Any], *, in_built_in_step: bool = True) -> Check:
-    """Parse a check from a ledger or a step's output. An unknown code becomes the default code.
-
-    Args:
-        in_built_in_step: Whether to look up the titles if the record is too old to contain them.
-    """
+def read_check(data: Mapping[str, Any]) -> Check:
+    """Parse a check from a ledger or a step's output. An unknown code becomes the default code."""
     host, name, wanted, seen = (str(data.get(key)) for key in ("host", "name", "wanted", "seen"))
     code = _CODES.get(data.get("code", ""), Code.CHECK_FAILED)
-    titles = tuple((str(id), str(title)) for id, title in data.get("titles") or ())
-    check = Check(host, name, wanted=wanted, seen=seen, ok=bool(data.get("ok")), code=code, titles=titles)
-    return with_titles(check) if in_built_in_step and "titles" not in data else check
+    return Check(host, name, wanted=wanted, seen=seen, ok=bool(data.get("ok")), code=code)
 
 
 @dataclass(frozen=True)
@@ -178,7 +170,7 @@ class StepRecord:
     Args:
         number: The number of its notebook.
         chapter: The name of its notebook.
-        title: The step's ID: its heading when it was first released. :attr:`heading` has the current wording.
+        title: The heading above its cell.
         status: The cell's execution status.
         began: Its start as Unix time; 0 if not recorded.
         planned: Its planned changes.
@@ -188,7 +180,6 @@ class StepRecord:
         warning: A message if the step completed but may have done nothing, such as a check that returned no rows.
         cell: The position of a user's cell in its notebook, as plans number it; 0 if not recorded.
         requests: The requests with unknown effects that the cell sent.
-        own_heading: The heading in a user's notebook, if it equals the ID of a built-in step.
     """
 
     number: str
@@ -209,14 +200,13 @@ class StepRecord:
     warning: str = ""
     cell: int = 0
     requests: tuple[SentRequest, ...] = ()
-    own_heading: str = ""
 
     @property
     def heading(self) -> str:
-        """The title for display. ``title`` is the step's stable ID."""
+        """The title for display. A cell without a heading is named by its position, as in plans."""
         if self.cell and self.title.startswith("Code cell "):
             return f"Cell {self.cell}"
-        return self.own_heading or step_title(self.title)
+        return self.title
 
     @property
     def untested(self) -> bool:
@@ -261,7 +251,6 @@ class StepRecord:
             "warning": self.warning,
             "cell": self.cell,
             "requests": [asdict(request) for request in self.requests],
-            "own_heading": self.own_heading,
         }
         return {name: value for name, value in values.items() if value}
 
@@ -276,7 +265,6 @@ class StepRecord:
                 SentRequest(str(request["hosts"]), str(request["text"]), int(request["count"]))
                 for request in data.get("requests") or ()
             ),
-            own_heading=str(data.get("own_heading") or ""),
         )
 
     def with_counts(self, counts: Counts) -> StepRecord:

@@ -3,6 +3,7 @@
 Format 1 holds only counts. Format 2 holds the step's changes, checks, table and the commands that can change something. A command that ran on several
 hosts is stored once. A long command is truncated, because the ledger has its full text. A
 read-only step stores no commands and no times, so two executions on the same cluster produce the same data.
+Format 3 stores the titles of checks, where format 2 has IDs.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -13,6 +14,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.secrets import mask
 from swarmbook.model.checks import Check
 from swarmbook.model.formats import Format
+from swarmbook.model.old_wording import reword_check
 from swarmbook.model.results import Counts, RecordedChange, read_check
 from swarmbook.model.transcript import Command
 
@@ -20,7 +22,7 @@ STEP_MIME = "application/vnd.swarmbook.step+json"
 #: The MIME type of a cell's output if the cell ends with a step object that is not called. The data has the key
 #: ``name``.
 UNCALLED_MIME = "application/vnd.swarmbook.uncalled+json"
-FORMAT = Format("the step", 2)
+FORMAT = Format("the step", 3)
 _MAX_COMMAND_LENGTH = 600
 _WARNING_PREFIX = "WARNING: "
 
@@ -56,7 +58,7 @@ class StepOutput:
             "hosts": self.counts.hosts,
             "failed": self.counts.failed,
             "changes": [vars(change) for change in self.changes],
-            "checks": [check.to_record() for check in self.checks],
+            "checks": [check.to_json() for check in self.checks],
         }
         if self.columns:
             data["table"] = {"columns": list(self.columns), "rows": [list(row) for row in self.rows]}
@@ -76,6 +78,8 @@ class StepOutput:
         counts = Counts.from_json(data)
         if not isinstance(changes, list) or not isinstance(checks, list):
             return cls(counts=counts)
+        if data.get("format") == 2:
+            checks = [reword_check(check) for check in checks]
         table = data.get("table") or {}
         return cls(
             summary=str(data.get("summary") or ""),

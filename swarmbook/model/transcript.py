@@ -223,7 +223,7 @@ class Transcript:
         """Write a step's checks to the ledger. The transcript itself does not keep them."""
         self._write_polls()
         if self._ledger is not None:
-            self._ledger.extend(("check", check.to_record()) for check in checks)
+            self._ledger.extend(("check", check.to_json()) for check in checks)
 
     def record_plan(self, step: str, changes: Iterable[tuple[Change, str]]) -> None:
         """Write a step's planned changes to the ledger, each with a description for readers without swarmbook."""

@@ -66,7 +66,7 @@ ExpiryDates = Mapping[CertificateHolder, datetime]
 class RenewCertificates(Step[Mapping[str, ExpiryDates], DesiredCertificates]):
     """Renew the expired certificates of Consul agents and members in place."""
 
-    name = "certificates that have ended"
+    name = "expired certificates"
 
     def observe(self, book: Book) -> Mapping[str, ExpiryDates]:
         return book.fleet.each(lambda host: host.ask(_expiry_probe(book.params.mariadb_data_path)), book.ready())

@@ -71,7 +71,7 @@ class DiscardMachines(Step[Others, Params]):
         ConfirmationMissing: The parameter ``confirm`` is not ``CANCEL``.
     """
 
-    name = "discard"
+    name = "machine removal"
 
     def hosts(self, book: Book) -> int:
         return len(book.params.replace)

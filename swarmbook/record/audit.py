@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,7 +14,6 @@ from swarmbook.base.text import format_count, join_with_verb
 from swarmbook.model import ledger
 from swarmbook.model.ledger import RUN_FORMAT, BrokenChain, Chain, read_chain
 from swarmbook.model.record import Record
-from swarmbook.model.released_checks import title_of
 from swarmbook.record import chain as links
 from swarmbook.record import envelope, manifest
 from swarmbook.record.approvals import audit_approvals
@@ -90,12 +90,13 @@ class Report:
         verdict = (
             f"{_HEADLINES[EXIT_UNTRUSTED]}: {self.finding}" if self.exit_code else "unchanged since it was recorded"
         )
+        signature = re.sub(r", as (.+) allows$", r", a trusted key in \1", self.signature)
         lines = [
             f"{self.folder}: {verdict}",
             f"  run:       {self.run} of cluster {self.cluster or '(none)'}: {self.status}",
             f"  ledger:    {self.events} events, hash chain intact",
             f"  files:     {self.files}, all match the manifest",
-            f"  signature: {title_of('value', self.signature)}",
+            f"  signature: {signature}",
             *(f"  approval:  {approval}" for approval in self.approvals),
             *([f"  previous:  {self.before}"] if self.before else []),
             *([f"  in-toto:   {self.envelope}"] if self.envelope else []),

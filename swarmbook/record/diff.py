@@ -3,7 +3,7 @@
 import json
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass
 from enum import StrEnum
 from pathlib import Path
 from typing import Any
@@ -35,7 +35,6 @@ class Difference:
         name: The check's or parameter's name. Repeated names within a step are numbered.
         before: The earlier value as text; empty if there is none.
         after: The later value as text; empty if there is none.
-        titles: The text to display for each field that holds an ID.
     """
 
     kind: str
@@ -46,16 +45,11 @@ class Difference:
     name: str
     before: str
     after: str
-    titles: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
 
     @property
     def where(self) -> str:
         """The notebook, step and host, omitting the empty ones."""
         return " / ".join(part for part in (self.chapter, self.step, self.host) if part)
-
-    def displayed(self) -> Difference:
-        """Return a copy with display titles instead of IDs."""
-        return replace(self, **self.titles)
 
 
 @dataclass(frozen=True)
@@ -78,8 +72,6 @@ class Comparison:
         for kind, by_state in self.counts.items():
             counts[kind] = {state.value: number for state, number in by_state.items()}
         differences = [{**asdict(difference), "state": difference.state.value} for difference in self.differences]
-        for difference in differences:
-            del difference["titles"]
         return {"before": self.before, "after": self.after, "counts": counts, "differences": differences}
 
     def describe_counts(self, kind: str) -> str:
@@ -89,7 +81,6 @@ class Comparison:
     def to_text(self) -> str:
         """Render a table of the differences, followed by the counts."""
         columns = ["", "state", "where", "name", self.before, self.after]
-        shown = (difference.displayed() for difference in self.differences)
         rows = [
             [
                 difference.kind,
@@ -99,7 +90,7 @@ class Comparison:
                 _shorten(difference.before),
                 _shorten(difference.after),
             ]
-            for difference in shown
+            for difference in self.differences
         ]
         lines = [Table(columns, rows).to_text(), ""] if rows else []
         return "\n".join([*lines, *(f"{kind}s: {self.describe_counts(kind)}" for kind in self.counts)])
@@ -131,7 +122,6 @@ def compare(before: Record, after: Record, numbers: Collection[str] | None = Non
     }
     counts: dict[str, dict[ChangeKind, int]] = {}
     differences: list[Difference] = []
-    headings = {(f"{step.number} {step.chapter}", step.title): step.heading for step in (*before.steps, *after.steps)}
     for kind, (old, new) in pairs.items():
         is_check = kind == "check"
         states = Counter(
@@ -143,9 +133,8 @@ def compare(before: Record, after: Record, numbers: Collection[str] | None = Non
             state = _change_kind(old.get(key), new.get(key))
             states[state] += 1
             if state is not ChangeKind.SAME:
-                titles = _titles(key, old.get(key), new.get(key), headings) if is_check else {}
                 values = (_value_text(old, key), _value_text(new, key))
-                differences.append(Difference(kind, state, *key, *values, titles=titles))
+                differences.append(Difference(kind, state, *key, *values))
         counts[kind] = dict(states)
     earlier, later = (record.run or record.folder.name for record in (before, after))
     return Comparison(earlier, later, counts, tuple(differences))
@@ -172,28 +161,7 @@ def _value_text(values: Mapping[_Key, Any], key: _Key) -> str:
         return str(value)
     if value.ok and value.wanted == value.seen:
         return value.seen
-    return f"{value.seen} ({'ok' if value.ok else 'FAILED'}, wanted {value.wanted})"
-
-
-def _titles(key: _Key, old: Check | None, new: Check | None, headings: Mapping[tuple[str, str], str]) -> dict[str, str]:
-    chapter, step, _, name = key
-    check = new or old
-    assert check is not None
-    return {
-        "step": headings[chapter, step],
-        "name": check.displayed()[0] + name.removeprefix(check.name),
-        "before": _displayed_value(old),
-        "after": _displayed_value(new),
-    }
-
-
-def _displayed_value(check: Check | None) -> str:
-    if check is None:
-        return ""
-    _, expected, actual = check.displayed()
-    if check.ok and expected == actual:
-        return actual
-    return f"{actual} ({'ok' if check.ok else 'FAILED'}, expected {expected})"
+    return f"{value.seen} ({'ok' if value.ok else 'FAILED'}, expected {value.wanted})"
 
 
 def _sorted_keys(new: Iterable[_Key], old: Iterable[_Key]) -> list[_Key]:

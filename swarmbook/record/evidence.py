@@ -24,7 +24,7 @@ from swarmbook.base.files import write_atomic
 from swarmbook.base.secrets import mask_data
 from swarmbook.model.command import Command
 from swarmbook.model.file_digests import matches
-from swarmbook.model.ledger import FORMAT, Ledger, exact_parts
+from swarmbook.model.ledger import FORMAT, WORDING, Ledger, exact_parts
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.plan import Approval, PinnedFiles, Plan
 from swarmbook.model.results import SentRequest, sent_requests, unknown_effects_flag
@@ -200,6 +200,7 @@ class RunRecorder:
         self._cluster_existed = self.cluster is not None and self.cluster.exists()
         fields: dict[str, Any] = {
             "format": FORMAT,
+            "wording": WORDING,
             "run": self.folder.name,
             "cluster": self.cluster.name if self.cluster else "",
         }

@@ -16,7 +16,6 @@ from swarmbook.base.files import read_when_saved
 from swarmbook.base.text import truncate
 from swarmbook.model import states
 from swarmbook.model.notebooks import UserNotebook, added_cells, code_excerpt
-from swarmbook.model.registry import step_id, step_title
 from swarmbook.model.results import LEFT_OUT_PREFIX, SentRequest, StepRecord
 from swarmbook.model.step_output import check_warning, output_warning, read_outputs, uncalled_warning
 from swarmbook.params.notebook_secrets import source_warning
@@ -103,16 +102,11 @@ def mark_caveats(cells: Iterable[Any], notebook: UserNotebook) -> None:
     unknown = {cell.source.strip() for cell in notebook.cells if cell.number in notebook.unknown_cells}
     numbers = {cell.source.strip(): cell.number for cell in notebook.cells}
     uncalled = notebook.uncalled_steps()
-    heading = ""
     for cell in cells:
-        if cell.cell_type == "markdown":
-            heading = _step_heading(cell.source) or heading
         if cell.cell_type != "code":
             continue
         source = cell.source.strip()
         caveats = dict[str, Any]()
-        if step_title(heading) != heading:
-            caveats["own_heading"] = heading
         is_edited = source not in numbers and "injected-parameters" not in cell.metadata.get("tags", [])
         if source in unknown or is_edited:
             caveats["unknown_effects"] = True
@@ -172,6 +166,7 @@ def mark_left_out(cells: Sequence[Any], index: int) -> str:
 
 def has_caveats(cell: Any) -> bool:
     """Tell whether a cell has been marked, which makes it a step."""
+    # Release 0.6.0 also stored the key own_heading, which does not make a cell a step.
     return bool(set(cell.metadata.get(_CAVEATS_KEY) or ()) - {"own_heading"})
 
 
@@ -203,11 +198,6 @@ def recorded_steps(nb: Any, number: str, chapter: str) -> tuple[StepRecord, ...]
 
 
 def step_titles(nb: Any) -> list[str | None]:
-    """Return each cell's step ID, or None if the cell is not a step's code."""
-    return [heading and step_id(heading) for heading in step_headings(nb)]
-
-
-def step_headings(nb: Any) -> list[str | None]:
     """Return the heading of each cell's step, or None if the cell is not a step's code.
 
     Headings above the ``parameters`` cell are ignored, and the cell that calls ``open_book`` is not a step. A later

@@ -17,8 +17,8 @@ from swarmbook.model import ledger, states
 from swarmbook.model.command import read_details
 from swarmbook.model.deployed import Material
 from swarmbook.model.ledger import BrokenChain, Chain, read_chain, read_run
+from swarmbook.model.old_wording import RunWording
 from swarmbook.model.record import Approved, Failure, HeldPlan, Link, Record
-from swarmbook.model.registry import CUSTOM_CELL_ID, PHASES
 from swarmbook.model.results import Counts, NotebookRecord, RecordedChange, StepRecord, read_check, sent_requests
 from swarmbook.model.transcript import Command
 lazy from swarmbook.record.notebooks import read_executed_notebook, recorded_steps
@@ -90,7 +90,7 @@ def from_chain(folder: Path, chain: Chain) -> Record:
     Raises:
         LookupError, TypeError, ValueError, AttributeError: An event has an unexpected format.
     """
-    return replace(_RecordBuilder(chain.events).record(folder), head=chain.head)
+    return replace(_RecordBuilder(RunWording(chain.events).events()).record(folder), head=chain.head)
 
 
 def _read_run_folder(folder: Path) -> Record:
@@ -105,10 +105,11 @@ def _read_run_folder(folder: Path) -> Record:
         )
     if events:
         ledger.RUN_FORMAT.require(events[0].get("format"), str(folder))
-    record = replace(_RecordBuilder(events).record(folder), broken=broken, head=head)
+    wording = RunWording(events)
+    record = replace(_RecordBuilder(wording.events()).record(folder), broken=broken, head=head)
     if summary:
-        record = _with_summary(record, summary)
-    return _with_notebooks(record)
+        record = _with_summary(record, summary, wording)
+    return _with_notebooks(record, wording)
 
 
 def _read_events(path: Path) -> tuple[Sequence[Event], str, str]:
@@ -322,9 +323,7 @@ class _RecordBuilder:
 
     def _handle_check(self, event: Event) -> None:
         if self._current_step is not None:
-            step = self._steps[self._current_step]
-            check = read_check(event, in_built_in_step=step.number in PHASES and step.title != CUSTOM_CELL_ID)
-            self._checks_by_step.setdefault(self._current_step, []).append(check)
+            self._checks_by_step.setdefault(self._current_step, []).append(read_check(event))
 
     def _handle_command(self, event: Event) -> None:
         seconds = float(event.get("seconds") or 0)
@@ -390,10 +389,15 @@ def _string_values(values: Mapping[str, Any]) -> dict[str, str]:
 # -- data that is not in the ledger ------------------------------------------------------------------------------------
 
 
-def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
+def _with_titles(steps: Iterable[StepRecord], wording: RunWording) -> tuple[StepRecord, ...]:
+    return tuple(replace(step, title=wording.step_title(step.number, step.title)) for step in steps)
+
+
+def _with_summary(record: Record, summary: Mapping[str, Any], wording: RunWording) -> Record:
     """Add the information that only the summary has. For a run without a ledger, that is everything."""
     known = {chapter.number: chapter for chapter in record.chapters}
     reported = [NotebookRecord.from_json(chapter) for chapter in summary.get("chapters") or ()]
+    reported = [replace(chapter, steps=_with_titles(chapter.steps, wording)) for chapter in reported]
     for chapter in reported:
         recorded = known.get(chapter.number, chapter)
         recorded = chapter if recorded.status in states.NOT_STARTED_STATES and chapter.reached else recorded
@@ -426,7 +430,7 @@ def _with_summary(record: Record, summary: Mapping[str, Any]) -> Record:
     )
 
 
-def _with_notebooks(record: Record) -> Record:
+def _with_notebooks(record: Record, wording: RunWording) -> Record:
     """Add the information that only the notebooks contain.
 
     The notebooks supply each step's summary line, and the steps that were not reached. Without a ledger, all details
@@ -442,7 +446,7 @@ def _with_notebooks(record: Record) -> Record:
         if nb is not None:
             parameters.update((nb.metadata.get("papermill") or {}).get("parameters") or {})
             python = str((nb.metadata.get("language_info") or {}).get("version", "")) or python
-            shown = recorded_steps(nb, chapter.number, chapter.name)
+            shown = _with_titles(recorded_steps(nb, chapter.number, chapter.name), wording)
         chapters.append(replace(chapter, steps=tuple(_merge_steps(chapter.steps, shown, has_ledger))))
     steps = [step for chapter in chapters for step in chapter.steps]
     commands = record.commands or tuple(command for step in steps for command in step.commands)

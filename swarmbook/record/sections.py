@@ -201,7 +201,7 @@ def _changed_checks(differences: Sequence[Difference]) -> Markup:
     """Render the changed checks, up to a limit. The same change on several hosts is one row."""
     groups: dict[Difference, list[str]] = {}
     for difference in differences:
-        groups.setdefault(replace(difference.displayed(), host=""), []).append(difference.host)
+        groups.setdefault(replace(difference, host=""), []).append(difference.host)
     rows = [
         (
             "bad" if difference.state is ChangeKind.BROKE else "",
@@ -324,9 +324,8 @@ def _passed_badge(checks: Sequence[Check]) -> Markup:
 def _check_rows(step_checks: Iterable[Check]) -> list[tuple[str, tuple[object, ...]]]:
     rows: list[tuple[str, tuple[object, ...]]] = []
     for hosts, check in alike(step_checks):
-        title, expected, actual = check.displayed()
         result = result_badge(check.ok, check.result) if check.result in ("ok", "FAILED") else check.result
-        rows.append(("" if check.ok else "bad", (hosts, title, code(expected), code(actual), result)))
+        rows.append(("" if check.ok else "bad", (hosts, check.name, code(check.wanted), code(check.seen), result)))
     return rows
 
 

@@ -9,8 +9,8 @@ from swarmbook.base.text import format_count
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Table
 from swarmbook.model.health import OriginalEngineState
+from swarmbook.model.old_wording import plan_step_title
 from swarmbook.model.plan import Cost, Mismatch, Plan
-from swarmbook.model.registry import plan_title
 
 #: The display name of each disk layer.
 _LAYERS: Mapping[str, str] = {
@@ -328,7 +328,7 @@ def plan_table(plan: Plan) -> Table:
     """Render a plan as a table with one row per change. Identical changes on several hosts share a row."""
     rows: list[list[str]] = []
     for step in plan.steps:
-        title = plan_title(step.step, step.phase)
+        title = plan_step_title(step.step, step.phase)
         if step.unknown:
             rows.append([step.phase, title, "", f"not known yet: {step.unknown}", ""])
         groups: dict[tuple[str, str, str], list[str]] = {}
@@ -410,7 +410,7 @@ def refuse_plan_mismatch(plan: Plan, phase: str, step: str, mismatch: Mismatch) 
     unknown = planned.unknown if planned else ""
     raise PlanMismatch(
         "the cluster has changed since the plan was made; this step was not started",
-        where=f"{phase}, {plan_title(step, phase)}",
+        where=f"{phase}, {step}",
         wanted=f"only the changes in plan {plan.digest[:23]}"
         + (f" (none for this step: {unknown})" if unknown else ""),
         seen="\n".join(lines[:20]),

@@ -16,7 +16,7 @@ from nbformat import v4
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.external_errors import translate_errors
 from swarmbook.model import states
-from swarmbook.model.registry import CUSTOM_CELL_ID, step_title
+from swarmbook.model.registry import CUSTOM_CELL_TITLE
 from swarmbook.model.results import NotebookJob, NotebookRecord, RunResult, StepRecord
 from swarmbook.model.transcript import Transcript
 from swarmbook.record.draft import DraftRecorder
@@ -28,7 +28,6 @@ from swarmbook.record.notebooks import (
     mark_unknown_effects,
     read_notebook,
     recorded_step,
-    step_headings,
     step_titles,
 )
 from swarmbook.record.sharing import create_record_folder
@@ -89,7 +88,6 @@ class InteractiveRecord:
             (title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title
         ]
         self._titles = {source: title for title, source in self._remaining_steps}
-        self._headings = dict(zip(step_titles(nb), step_headings(nb))) if chapter.own else {}
         self._sources = {cell.source.strip() for cell in nb.cells}
         #: The code of the inspection cells, which run only in an interactive notebook.
         self._ignored = {cell.source.strip() for cell in nb.cells if not interactive and _is_inspection(cell)}
@@ -149,7 +147,7 @@ class InteractiveRecord:
 
     def _start_cell(self, source: str) -> None:
         step = next((step for step in self._remaining_steps if step[1] == source), None)
-        self._title = step[0] if step else self._titles.get(source, CUSTOM_CELL_ID)
+        self._title = step[0] if step else self._titles.get(source, CUSTOM_CELL_TITLE)
         if step:
             self._remaining_steps.remove(step)
         with contextlib.suppress(SwarmbookError), translate_errors():
@@ -158,9 +156,9 @@ class InteractiveRecord:
             assert self._evidence is not None
             self._evidence.step_began(self._chapter, self._title)
         self._cell = v4.new_code_cell(source, metadata={"papermill": {"start_time": _now(), "status": states.RUNNING}})
-        heading = v4.new_markdown_cell(f"## {self._headings.get(self._title) or step_title(self._title)}")
+        heading = v4.new_markdown_cell(f"## {self._title}")
         if self._chapter.own is not None:
-            mark_caveats([heading, self._cell], self._chapter.own)
+            mark_caveats([self._cell], self._chapter.own)
         elif source not in self._sources:
             mark_unknown_effects(self._cell)
         self._nb.cells += [heading, self._cell]

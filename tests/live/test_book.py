@@ -25,7 +25,6 @@ import requests
 import yaml
 
 from swarmbook.model.ledger import read_run
-from swarmbook.model.phases import step_title
 from swarmbook.net.tls import FixedHostnameAdapter, FixedHostnameContext
 from swarmbook.state.cluster import Cluster
 
@@ -147,7 +146,7 @@ def test_the_first_run_completes_every_step(lab: Lab, watched: Watch) -> None:
         assert chapter["steps"], chapter
         for step in chapter["steps"]:
             assert (step["status"], step["failed"]) == ("completed", 0), step
-            assert step_title(step["title"])[:30] in done.output, f"no line for {step['title']}:{done}"
+            assert step["title"][:30] in done.output, f"no line for {step['title']}:{done}"
         cells = code_cells(lab.runs[-1] / chapter["notebook"])
         assert {cell.metadata.papermill.status for cell in cells} == {"completed"}, chapter["notebook"]
         assert not [output for cell in cells for output in cell.outputs if output.output_type == "error"], chapter[

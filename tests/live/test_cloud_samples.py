@@ -63,7 +63,7 @@ def build(lab):
     lab.book("run", "--yes").expect(0)
     assert {"20", "24"} <= {chapter["number"] for chapter in lab.summary()["chapters"]}
     checks = [check for _, check in read_record(lab.runs[-1]).checks]
-    assert any(check.name == "packages, to know" for check in checks), "no guest held the package lock"
+    assert any(check.name == "package manager activity" for check in checks), "no guest held the package lock"
     assert_common_traits(lab, "sw1")
     lab.book("plan", "--check").expect(0)
 

@@ -277,7 +277,7 @@ def test_generic_hosts_get_a_firewall_by_default(lab: Lab) -> None:
     ports = cluster_ports(Params().view("05"))
     assert [
         check.seen for check in check_ports(Params(firewall="always").view("05"), nodes, ports, before_wall=False)
-    ] == ["shut"] * 2
+    ] == ["closed"] * 2
     lab.host("h2").sh("nft flush chain inet swarmbook entrance")
     found = check_ports(Params(firewall="always").view("05"), nodes, ports, before_wall=False)[1]
     assert not found.ok and "7946/tcp (swarm gossip)" in found.seen, "so that the look can tell"

@@ -41,7 +41,7 @@ def port_results(lab: Lab) -> dict[str, str]:
         for cell in json.loads(notebook.read_text())["cells"]
         for output in cell.get("outputs", [])
         for check in (output.get("data", {}).get("application/vnd.swarmbook.step+json") or {}).get("checks", [])
-        if check["name"] == "ports of the others"
+        if check["name"] == "ports on the other nodes"
     }
 
 

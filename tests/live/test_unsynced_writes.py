@@ -155,6 +155,6 @@ def test_lost_commits_are_detected_when_the_redo_log_is_not_flushed(lab: Lab) ->
     power_cut(lab)
     done = running.wait()
     found = json.loads(done.out[done.out.index("{\n") :])
-    lost = [each for each in found["checks"] if each["name"] == "commits acknowledged, and there" and not each["ok"]]
+    lost = [each for each in found["checks"] if each["name"] == "acknowledged commits present" and not each["ok"]]
     assert done.code == 1 and not found["holds"], done
     assert lost and "no answer" not in str(lost), lost

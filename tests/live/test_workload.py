@@ -107,7 +107,7 @@ def test_the_notebook_plots_the_commits(lab: Lab) -> None:
         for event in map(json.loads, (folder / "ledger.jsonl").read_text().splitlines())
         if event["event"] == "check"
     ]
-    assert any(check["name"] == "commits acknowledged, and there" and check["ok"] for check in checks)
+    assert any(check["name"] == "acknowledged commits present" and check["ok"] for check in checks)
     assert not any(command.text.startswith("docker kill") for command in read_record(folder).commands)
 
 

@@ -10,7 +10,6 @@ from typing import Any
 import nbformat
 
 from swarmbook.model.ledger import FILE, BrokenChain, Chain, read_chain
-from swarmbook.model.phases import step_title
 from swarmbook.record.notebooks import step_titles
 from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html
@@ -106,7 +105,6 @@ def _check_report(folder: Path, exit_code: int) -> Iterator[str]:
 
 
 def _has_check_mark(output: str, number: str, title: str) -> bool:
-    title = step_title(title)
     head = title if len(title) <= 38 else title[:37].rstrip()
     return any(
         line.startswith(f"{number} ") and f"  {head}" in line and line.rstrip().endswith(("✔", "done"))

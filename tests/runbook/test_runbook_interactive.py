@@ -77,7 +77,7 @@ def test_interactive_cells_are_recorded_as_a_run(root: Path, run_cell: Callable[
     summary = json.loads((run / "summary.json").read_text())
     assert (summary["status"], summary["exit_code"]) == (states.FAILED, 1)
     (chapter,) = summary["chapters"]
-    titles = ["Check the prerequisites", "A cell of one's own", "See what will be built", "A cell of one's own"]
+    titles = ["Check the prerequisites", "Custom cell", "See what will be built", "Custom cell"]
     titles += [chapter["steps"][-1]["title"]]
     assert "parameters" in titles[-1]
     ended = [states.COMPLETED, states.FAILED, states.COMPLETED, states.COMPLETED, states.NOT_RUN]

@@ -16,8 +16,8 @@
 - 'sw2: mount: mounted at /var/lib/docker'
 - 'sw3: lay-out: the second disk formatted as lvm-btrfs, lvm-xfs or btrfs, depending on kernel support'
 - 'sw3: mount: mounted at /var/lib/docker'
-03 wall: []
-03 certificates that have ended: []
+03 firewall: []
+03 expired certificates: []
 03 Docker Engine:
 - 'sw1: install-engine: engine installed'
 - 'sw1: certificate: certificate installed'
@@ -97,7 +97,7 @@
 - 'sw2: join-cluster: joined the cluster'
 - 'sw3: join-cluster: joined the cluster'
 07 accounts:
-- 'cluster: login: account swarmbook, authenticated by a certificate of /CN=operator'
+- 'cluster: login: account swarmbook, authenticated by a certificate with the subject /CN=operator'
 - 'cluster: login: account app, authenticated by ed25519, over TLS'
 - 'cluster: create-database: database app created'
 - 'cluster: grant: ALL on app granted to app'

@@ -8,7 +8,6 @@ import pytest
 from swarmbook import Book, Check, SwarmbookError, consul, galera, provision, swarm
 from swarmbook.components.firewall.exposure import evaluate_open_ports
 from swarmbook.model.checks import CheckTable
-from swarmbook.model.released_checks import _with_ids
 from swarmbook.params import Params
 from swarmbook.state.pki import Purpose
 
@@ -74,8 +73,7 @@ def test_a_node_that_is_down_has_a_row_in_any_notebook(query, fleet):
 
 def test_a_check_that_was_not_carried_out_has_no_tick(node):
     skipped, passed = (
-        _with_ids(evaluate_open_ports(Params(), host, [], before_wall=False))
-        for host in (node(near="10.9.0.254"), node())
+        evaluate_open_ports(Params(), host, [], before_wall=False) for host in (node(near="10.9.0.254"), node())
     )
     assert [CheckTable([check]).to_html().count("✔") for check in (skipped, passed)] == [0, 1]
     assert skipped.result == "not tested" and skipped.to_json()["ok"]

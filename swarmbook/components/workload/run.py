@@ -17,7 +17,6 @@ from swarmbook.components.workload.connections import consul_connectors, member_
 from swarmbook.components.workload.folder import create_workload_folder, load_figures, mark_tables_removed, save_figures
 from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.model.command import Excerpt, Via
-from swarmbook.model.released_checks import with_released_ids
 from swarmbook.model.transcript import Request
 from swarmbook.render.load import draw_load, format_latency
 from swarmbook.workload import accounts
@@ -159,7 +158,6 @@ def figures_table(measured: Figures) -> Table:
     )
 
 
-@with_released_ids
 def verify_journals(book: Book, folder: Path) -> CheckTable:
     """Compare a completed run's journals with every member, or raise WorldError if a journal is corrupt."""
     all_journals = read_journals(folder)

@@ -25,7 +25,6 @@ from swarmbook.components.backup.source import first_caught_up, responding_membe
 from swarmbook.model.archive import Segment, Span, describe_gtid_range
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import Coverage, coverage_of
-from swarmbook.model.released_checks import with_released_ids
 from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import COMPRESS, decompressing_sink
@@ -39,7 +38,6 @@ def archive(book: Book) -> Table | list[Check]:
     return rows or Table(["binary logs"], [["disabled, because mariadb_binlog_days is 0"]])
 
 
-@with_released_ids
 def archived(book: Book, patience_s: float) -> list[Check]:
     """Archive the transactions committed since the last run, and fill earlier gaps from any member that has the logs.
 

@@ -10,7 +10,6 @@ from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
 from swarmbook.components.workload.run import draw_workload
 from swarmbook.model.checks import Check, CheckTable, Table
-from swarmbook.model.released_checks import with_released_ids
 from swarmbook.phases.drill.faults import FAULTS, KEEPS_QUORUM
 from swarmbook.phases.drill.lab import DrillLab
 from swarmbook.phases.drill.run import DrillResult, Result, run_drill
@@ -79,7 +78,6 @@ def drill_chart(outcome: DrillResult) -> str:
     return draw_workload(outcome.workload.counters, title=FAULTS[outcome.result.fault].description)
 
 
-@with_released_ids
 def result_checks(result: Result, members: int = 3) -> list[Check]:
     """Convert a drill's results to checks.
 

@@ -36,7 +36,7 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
         WorldError: No member is Synced.
     """
 
-    name = "election"
+    name = "writer election"
 
     def hosts(self, book: Book) -> int:
         return len(book.params.members())

@@ -92,7 +92,7 @@ class ConfigureFirewalls(Step[Mapping[str, FirewallState], DesiredFirewalls]):
         WorldError: A kernel lacks nftables, or the new rules blocked a required connection and were rolled back.
     """
 
-    name = "wall"
+    name = "firewall"
 
     def observe(self, book: Book) -> Mapping[str, FirewallState]:
         return book.fleet.each(lambda host: host.ask(FIREWALL))

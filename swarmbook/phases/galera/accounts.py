@@ -27,7 +27,6 @@ from swarmbook.components.galera.users import Login, Logins, account_statements,
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.model.phases import PhaseId
-from swarmbook.model.released_checks import id_of
 from swarmbook.model.transcript import emphasized, folded
 from swarmbook.params import Params
 from swarmbook.params.accounts import users_of
@@ -122,7 +121,7 @@ class SetUpAccounts(Step[Logins, DesiredAccounts]):
                 "cluster",
                 Action.LOGIN,
                 user=name,
-                method=id_of("value", login.description),
+                method=login.description,
                 because="unlocks the account" * (name in locked),
             )
             for name, login in wanted.logins.items()

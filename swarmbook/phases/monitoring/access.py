@@ -29,7 +29,6 @@ from swarmbook.components.monitoring.services import LOGIN, consul_tokens, passw
 from swarmbook.components.preconditions import require_consul
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
-from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
@@ -132,7 +131,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
         OutOfOrder: No member is serving, or Consul is not deployed.
     """
 
-    name = "admission"
+    name = "monitoring credentials"
 
     def hosts(self, book: Book) -> int:
         return 1
@@ -161,7 +160,7 @@ class GrantAccess(Step[AccessState, DesiredAccess]):
             if not _has_current_token(token, seen)
         ]
         if seen.account.hash != wanted.password_hash:
-            changes.append(Change("cluster", Action.LOGIN, user=LOGIN, method=id_of("value", _AUTHENTICATION_LABEL)))
+            changes.append(Change("cluster", Action.LOGIN, user=LOGIN, method=_AUTHENTICATION_LABEL))
         return changes
 
     def apply(self, book: Book, wanted: DesiredAccess, seen: AccessState, changes: list[Change]) -> None:

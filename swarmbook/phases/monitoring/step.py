@@ -100,7 +100,7 @@ class DeployMonitoring(StackStep[MonitoringState, DesiredMonitoring]):
         OutOfOrder: There is no swarm.
     """
 
-    name = "watch"
+    name = "monitoring"
     empty_state = MonitoringState({})
 
     def stack_name(self, params: Params) -> str:

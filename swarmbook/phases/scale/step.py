@@ -34,7 +34,7 @@ class ShrinkCluster(Step[Topology, Params]):
         ConfirmationMissing: Machines would be removed, and the parameter ``confirm`` is not ``CANCEL``.
     """
 
-    name = "shrink"
+    name = "node removal"
 
     def observe(self, book: Book) -> Topology:
         return observe_topology(book)

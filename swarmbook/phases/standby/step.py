@@ -26,7 +26,6 @@ from swarmbook.components.standby.replaced_source import forget_successor, succe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import highest_seqno
-from swarmbook.model.released_checks import id_of
 from swarmbook.params import Params
 
 
@@ -112,7 +111,7 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
         WaitTimeout: Replication does not start.
     """
 
-    name = "follow"
+    name = "replication"
 
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
@@ -151,7 +150,7 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
                     Action.SOURCE_LOGIN,
                     source=seen.source.owner,
                     user=wanted.row.login,
-                    method=id_of("value", wanted.login.description),
+                    method=wanted.login.description,
                 )
             )
         if row is None or not row.replicates or (row.hosts, row.login) != (wanted.row.hosts, wanted.row.login):

@@ -68,7 +68,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         WaitTimeout: The source's commits do not arrive. The source is then made writable again.
     """
 
-    name = "take over"
+    name = "promotion"
 
     def hosts(self, book: Book) -> int:
         return len(book.params.members())

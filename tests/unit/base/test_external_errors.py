@@ -239,7 +239,7 @@ WITHIN = {
     "swarmbook.components.galera.scripts": "decompresses init scripts, and reports a damaged file",
     "swarmbook.state.pki": "keys and certificates of the cluster's folder",
     "swarmbook.base.catalog": "a file of this package",
-    "swarmbook.model.released_checks": "a file of this package",
+    "swarmbook.model.old_wording": "a file of this package",
     "swarmbook.cli.inventory": "writes parameters and inventories",
     "swarmbook.providers.softlayer.simulator.account": "a lock on a file, within the rehearsal's own service",
     "swarmbook.notebook": "imports for a warm kernel",

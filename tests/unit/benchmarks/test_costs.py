@@ -27,7 +27,7 @@ def test_kernel_counters_are_parsed() -> None:
 def sample_run() -> Record:
     """Return a run of 10 s with one step of 4 s and one of 2 s."""
     send = StepRecord("03", "build_swarm", "Send", "completed", seconds=4.0, began=101.0)
-    check = StepRecord("05", "verify_swarm", "Look from outside", "completed", seconds=2.0, began=106.0)
+    check = StepRecord("05", "verify_swarm", "Check the firewall", "completed", seconds=2.0, began=106.0)
     chapters = tuple(
         NotebookRecord(step.number, step.chapter, "completed", seconds=step.seconds, steps=(step,))
         for step in (send, check)
@@ -74,7 +74,6 @@ def test_the_critical_path_names_the_slowest_host_of_each_step() -> None:
 def test_the_chart_has_text_labels() -> None:
     drawn = svg(sample_run(), COUNTED, profile(sample_run(), COUNTED, 2), "Where the time went")
     assert "per core: 7.5 s busy, 2.5 s idle" in drawn and "slowest host: sw2" in drawn
-    assert "Look from outside" not in drawn, "steps are shown by title, not by ID"
 
 
 @pytest.mark.parametrize(

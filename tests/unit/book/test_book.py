@@ -149,7 +149,7 @@ def test_a_displayed_result_masks_secrets(book: Book) -> None:
     assert "&lt;b&gt;" in shown["text/html"]
     assert "<details>" in shown["text/html"]
     data = json.loads(json.dumps(shown[STEP_MIME]))
-    assert data["format"] == 2 and (data["hosts"], len(data["changes"]), data["checks"], data["failed"]) == (
+    assert data["format"] == 3 and (data["hosts"], len(data["changes"]), data["checks"], data["failed"]) == (
         3,
         1,
         [],

@@ -130,7 +130,7 @@ def test_a_long_write_pause_fails_a_drill_only_if_the_cluster_keeps_quorum(fault
 
 def test_a_drill_fails_if_the_fault_was_not_injected() -> None:
     bad = [row for row in result_checks(replace(RESULT, not_done="no iptables: sh: not found")) if not row.ok]
-    assert [(row.name, row.seen) for row in bad] == [("the fault was done", "no iptables: sh: not found")]
+    assert [(row.name, row.seen) for row in bad] == [("fault injected", "no iptables: sh: not found")]
 
 
 def test_a_drill_fails_if_consul_lacks_a_server() -> None:

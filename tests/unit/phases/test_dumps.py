@@ -252,7 +252,7 @@ def test_the_result_of_an_import_has_a_note_on_each_skipped_part(tmp_path, end, 
     state = _ImportState(tmp_path, "app", contents, id="", loaded=None if is_repeated else method)
     notes = [check for check in import_dump.verify(Mock(), state) if check.name.startswith("skipped")]
     assert {note.result for note in notes} == {"note"}
-    assert [re.findall(r"\d+", note.displayed()[2]) for note in notes] == [["1", "2"], ["2", "4", "6"]]
+    assert [re.findall(r"\d+", note.seen) for note in notes] == [["1", "2"], ["2", "4", "6"]]
 
 
 def test_a_folder_with_rows_outside_its_sql_files_gets_no_command_to_join_them(tmp_path):

@@ -230,7 +230,7 @@ def test_verify_fails_if_the_old_source_still_accepts_writes_after_a_takeover() 
     state = pair(row=replace(ROW, enabled=False))
     promoted = replace(state, standby=replace(state.standby, agents={"n1": agent_status(writer=True, read_only=False)}))
     checks = {check.name: check.ok for check in TakeOver().verify(promotion("switch"), promoted)}
-    assert checks == {"takes writes": True, f"{OWNER} takes writes": False}
+    assert checks == {"accepts writes": True, f"{OWNER} accepts writes": False}
 
 
 def test_a_members_replication_state_is_parsed_and_validated() -> None:

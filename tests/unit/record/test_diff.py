@@ -58,7 +58,7 @@ def test_differences_in_parameters_and_checks_are_listed(cluster: Cluster, recor
     ]
     step = ("02 post_provision", "Step 0")
     assert first == [
-        ("broke", *step, "sw2", "size", "3", "2 (FAILED, wanted 3)"),
+        ("broke", *step, "sw2", "size", "3", "2 (FAILED, expected 3)"),
         ("new", *step, "sw3", "size", "", "3"),
         ("gone", *step, "sw1", "mounted (2)", "yes", ""),
     ]

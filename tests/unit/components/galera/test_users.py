@@ -124,8 +124,8 @@ def test_matching_accounts_need_no_changes(open_book: Callable[..., Book]) -> No
 @pytest.mark.parametrize(
     ("existing", "expected"),
     [
-        ({}, "no such login"),
-        ({"app": Login(frozenset({"other"}), ED25519)}, "another password"),
+        ({}, "account missing"),
+        ({"app": Login(frozenset({"other"}), ED25519)}, "different password"),
         ({"app": Login(frozenset({"*A"}), NATIVE)}, "mysql_native_password, over TLS"),
         ({"app": Login(tls=False)}, "anyone, also without TLS"),
     ],

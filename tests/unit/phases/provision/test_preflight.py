@@ -9,17 +9,15 @@ from swarmbook.base.codes import Code
 from swarmbook.components.firewall.ports import AllowedSources, Port, cluster_ports
 from swarmbook.model.checks import Check
 from swarmbook.model.node import Endpoint, Node
-from swarmbook.model.released_checks import with_released_ids
 from swarmbook.model.step_output import check_warning
 from swarmbook.model.subnets import Networks
 from swarmbook.params import Params
 from swarmbook.phases.provision.link_results import LinkResults
-from swarmbook.phases.provision.preflight_checks import preflight_checks as titled_checks
+from swarmbook.phases.provision.preflight_checks import preflight_checks
 from swarmbook.phases.provision.preflight_probe import Listener, NodeFacts, node_facts_probe, read_facts
 from swarmbook.ssh.probe import Refused
 from swarmbook.ssh.probe import read_facts as parse_sections
 
-preflight_checks = with_released_ids(titled_checks)
 NODES = [
     Node(f"s{n}", f"id{n}", f"10.0.0.{n}", f"10.0.0.{n}", Endpoint(f"10.0.0.{n}", 22), f"ssh-ed25519 K{n}")
     for n in (1, 2)
@@ -92,7 +90,7 @@ CASES: dict[str, tuple[dict[str, Any], str, str]] = {
     ),
     "another address": (
         {"addresses": {"192.168.1.5": "eth0"}},
-        "address among the nodes",
+        "private address",
         "private_addresses: [s1=ADDRESS]",
     ),
     "a clock ahead": ({"clock_offset": (7.5, 0.1)}, "clock", "7.5 s ahead of s2"),
@@ -183,8 +181,8 @@ def test_informational_checks_do_not_fail() -> None:
         for check in run_checks(timed_out_names=("s2",), package_manager_user="apt-get (process 7)")
         if check.host == "s1"
     }
-    assert all(detail in actual["name servers, to know"] for detail in ("s2", "/etc/resolv.conf"))
-    assert "apt-get (process 7)" in actual["packages, to know"]
+    assert all(detail in actual["DNS response time"] for detail in ("s2", "/etc/resolv.conf"))
+    assert "apt-get (process 7)" in actual["package manager activity"]
     assert all(check.ok for check in run_checks(timed_out_names=("s2",), package_manager_user="apt-get (process 7)"))
 
 
@@ -193,23 +191,23 @@ def test_forwarding_is_checked_only_for_tunnelled_nodes() -> None:
 
     def row(**changes: Any) -> Check:
         found = preflight_checks(PARAMS.view("01"), tunnelled, {**FACTS, "s1": replace(FACTS["s1"], **changes)}, LINKS)
-        return next(check for check in found if (check.host, check.name) == ("s1", "SSH forwards connections"))
+        return next(check for check in found if (check.host, check.name) == ("s1", "SSH port forwarding"))
 
     assert row().ok
     barred = row(forwarding_refused=((2376, "Administratively prohibited"),))
     assert not barred.ok and barred.code is Code.FORWARDING_REFUSED
     assert "2376 (Administratively prohibited)" in barred.seen and "AllowTcpForwarding local" in barred.seen
-    assert not any(check.name == "SSH forwards connections" for check in run_checks())
+    assert not any(check.name == "SSH port forwarding" for check in run_checks())
 
 
 def test_closed_ports_and_mtu_problems_are_reported() -> None:
     links = {**LINKS, "s1": LinkResults({"s2": (Port("udp", 4789, "VXLAN"),)}, {"s2": False}, 9000)}
     failed = {check.name: check.seen for check in run_checks(links) if not check.ok}
-    assert set(failed) == {"ports of the others", "MTU to the others"}
-    assert all(detail in failed["ports of the others"] for detail in ("4789/udp", "s2", "10.0.0.1", "10.0.0.2"))
-    assert "overlay_mtu" in failed["MTU to the others"]
+    assert set(failed) == {"ports on the other nodes", "MTU to the other nodes"}
+    assert all(detail in failed["ports on the other nodes"] for detail in ("4789/udp", "s2", "10.0.0.1", "10.0.0.2"))
+    assert "overlay_mtu" in failed["MTU to the other nodes"]
     small = PARAMS.model_copy(update={"overlay_mtu": 1400})
-    assert [check.name for check in run_checks(links, small) if not check.ok] == ["ports of the others"], (
+    assert [check.name for check in run_checks(links, small) if not check.ok] == ["ports on the other nodes"], (
         "overlay_mtu is below the path's MTU"
     )
 
@@ -219,7 +217,7 @@ def test_untested_ports_are_not_reported_as_reached() -> None:
         return next(
             check
             for check in run_checks({**LINKS, "s1": links})
-            if (check.host, check.name) == ("s1", "ports of the others")
+            if (check.host, check.name) == ("s1", "ports on the other nodes")
         )
 
     assert reported(LINKS["s1"]).seen.startswith("11 of 11")
@@ -230,7 +228,7 @@ def test_untested_ports_are_not_reported_as_reached() -> None:
 
 def test_an_untested_mtu_is_not_reported_as_working() -> None:
     found = run_checks({**LINKS, "s1": LinkResults({}, {}, 1500, {"s2": PORT_COUNT})})
-    results = {check.host: check.seen for check in found if check.name == "MTU to the others"}
+    results = {check.host: check.seen for check in found if check.name == "MTU to the other nodes"}
     assert "ping" in results["s1"] and "1500" not in results["s1"]
     assert "1500" in results["s2"]
 
@@ -242,7 +240,7 @@ def test_a_firewall_that_does_not_admit_a_new_node_yet_is_not_a_failure() -> Non
     def row(admits: set[str]) -> Check:
         facts = {**FACTS, "s2": replace(FACTS["s2"], allowed_addresses=frozenset(admits))}
         found = preflight_checks(PARAMS.view("01"), NODES, facts, blocked)
-        return next(check for check in found if (check.host, check.name) == ("s1", "ports of the others"))
+        return next(check for check in found if (check.host, check.name) == ("s1", "ports on the other nodes"))
 
     postponed = row({"10.0.0.2"})
     assert postponed.ok and "s2" in postponed.seen and "03" in postponed.seen
@@ -382,7 +380,7 @@ def test_ports_blocked_by_ufw_pass_only_if_swarmbook_will_open_them(firewall, pa
 def test_a_shared_host_key_is_refused():
     clones = [replace(node, host_key="ssh-ed25519 K") for node in NODES]
     failed = {check.name for check in preflight_checks(PARAMS.view("01"), clones, FACTS, LINKS) if not check.ok}
-    assert failed == {"a machine of its own"}
+    assert failed == {"unique machine identity"}
 
 
 def test_a_client_network_inside_the_overlay_subnet_is_a_conflict():
@@ -403,5 +401,8 @@ def test_clocks_that_agree_with_each_other_are_also_compared_with_this_computer(
     """This computer backdates certificates by only five minutes, so nodes 15 minutes behind it would reject them."""
     all_behind = {name: replace(facts, clock_offset=(-900.0, 0.1)) for name, facts in FACTS.items()}
     failed = [check for check in preflight_checks(PARAMS.view("01"), NODES, all_behind, LINKS) if not check.ok]
-    assert {(check.host, check.name) for check in failed} == {("s1", "clock, from here"), ("s2", "clock, from here")}
+    assert {(check.host, check.name) for check in failed} == {
+        ("s1", "clock, compared with this computer"),
+        ("s2", "clock, compared with this computer"),
+    }
     assert "900" in failed[0].seen and "behind" in failed[0].seen and failed[0].code is Code.CLOCKS_DIFFER

@@ -1,8 +1,64 @@
-# The names and values of built-in checks that were reworded after their release, as ID: title.
-#
-# JSON output and run records hold the IDs, and `swarmbook diff` matches runs by them, so never change an ID.
-# The source uses the titles. A new check needs no entry. {name} matches one word, and {name...} any text.
+# The IDs that releases up to 0.6.0 stored in run records and plans, as ID: title. Only the readers use this file.
+# {name} matches one word, and {name...} any text.
 
+# Steps in run records.
+step:
+  A cell of one's own: Custom cell
+  Reach them: Log in to the nodes
+  Preflight: Run the preflight checks
+  Lay out the second disk: Format and mount the second disk
+  Put up the walls: Configure the firewall
+  Renew what has ended: Renew expired certificates
+  Ask Consul from inside a container: Test DNS from a container
+  Look from outside: Check the firewall
+  Look at the certificates: Check the certificates
+  Keep every node in it: Attach every node to the network
+  Test it with full-size packets: Test with full-size packets
+  Bootstrap one, join the rest: Start the Galera cluster
+  Let the right ones in: Create the database accounts
+  Write on each, read on all: Test replication
+  Look at the members' certificates: Check the members' certificates
+  Who worked when: Show the timeline
+  Log in as the application does: Connect as the application
+  Let it work, and break something: Run the workload
+  Hold it against what is there: Verify the committed data
+  Put HAProxy in front: Deploy HAProxy
+  Ask as an application asks: Test the endpoint
+  Let them go: Remove the surplus nodes
+  Each in turn: Process one node at a time
+  Let the watchers in: Create the monitoring credentials
+  Put Prometheus on the swarm: Deploy Prometheus and the exporters
+  Is everyone asked?: Check the targets and alert rules
+  The last minutes: Plot recent metrics
+  Where the members stand: Compare the members' positions
+  Decide, and go on: Recover the cluster
+  What is there: List the existing backups
+  Take one: Take a backup
+  Archive what comes after it: Archive the binary logs
+  Restore it for a trial: Run a test restore
+  What can be restored: List the restorable backups
+  Fetch, prepare, put in place: Restore the backup
+  Why a second cluster, and why not one large one: Show the replication status
+  Follow: Start replication
+  Take over: Promote the standby
+  Make new ones: Generate new secrets
+  Who would be hit: Review the fault
+  Do it: Inject the fault
+  Cancel: Delete the machines
+
+# Steps in plans.
+plan_step:
+  wall: firewall
+  certificates that have ended: expired certificates
+  election: writer election
+  shrink: node removal
+  discard: machine removal
+  admission: monitoring credentials
+  watch: monitoring
+  follow: replication
+  take over: promotion
+
+# Names of checks.
 check:
   # 00 to 02
   book's folder: project directory
@@ -103,7 +159,7 @@ check:
   what is left of the book: remaining swarmbook components
   what is left of the cluster: remaining cluster resources
 
-# Expected and actual values of checks. `swarmbook diff` compares these too.
+# Expected and actual values of checks.
 value:
   there: present
   not there: missing
@@ -188,9 +244,8 @@ value:
   "not comparable: there were commits since the backup": not comparable, because of commits since the backup
   others, too: other users as well
   does not answer: unresponsive
-  by {signer}, {key}, as {file...} allows: by {signer}, {key}, a trusted key in {file...}
 
-# Common words that other checks store as they are. Each is replaced by its ID only in the checks with these titles.
+# The IDs of these values are common words, which are translated only in the checks with these titles.
 only_in:
   present:
     - bootstrap marker file
@@ -209,3 +264,5 @@ only_in:
   done: [members, engines, system]
   none: [replication source]
   unresponsive: ["{member} accepts writes"]
+  "{role}, writable": ["role of {member}"]
+  "{role}, read-only": ["role of {member}"]
