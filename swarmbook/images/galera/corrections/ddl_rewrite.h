@@ -68,8 +68,9 @@ static int write_statement(FILE *stream, const change *c)
     count = write_assignments(stream, c->thd, has_settings ? ", " : "SET STATEMENT ");
     if (count) fputs(has_settings ? " " : " FOR ", stream);
   }
-  /* The server loses IF EXISTS when it removes temporary tables from the statement. */
-  else if (is_statement(s, "DROP", "TABLE") && has_existence_clause(&sent_query, &sent) && !has_existence_clause(&c->q, s))
+  /* The server loses IF EXISTS when it removes temporary tables from the statement. A replication thread always acts as if it had it. */
+  else if (is(s->verb, "DROP") && IS_ANY(s->object, "TABLE", "SEQUENCE") && !has_existence_clause(&c->q, s) &&
+           (has_existence_clause(&sent_query, &sent) || is_replication_thread(c->thd)))
   {
     rest = s->object.end;
     write_text(stream, text.start, rest);

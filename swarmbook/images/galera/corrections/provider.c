@@ -18,6 +18,7 @@
 #include "failed_statements.h"
 #include "parser_settings.h"
 #include "replica_settings.h"
+#include "replica_transactions.h"
 #include "reprepare.h"
 #include "routine_grants.h"
 #include "session_limits.h"
@@ -75,6 +76,7 @@ static const char *examine(change *c, const wsrep_buffer *events, size_t count)
   const MYSQL_LEX_STRING *sent = thd_query_string(c->thd);
   const char *refusal;
   if (count != 1 || !read_query_event(events->data, events->size, &c->event)) return "safe_ddl cannot read this server's events";
+  correct_replica_ddl(c);
   c->sent = sent->str ? (token) {sent->str, sent->str + sent->length} : c->event.text;
   read_replicated(c, c->sent);
   /* In a stored program, the server builds its version of ALTER EVENT from memory that it has freed. */
@@ -182,6 +184,7 @@ static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsr
   last_transaction = handle->transaction;
   write_set_owner = thd;
   if (is_first_part) reader.bytes_read = 0;
+  if (is_first_part && thd && count) correct_replica_transaction(thd, *data);
   if (is_first_part && thd && has_own_row_settings(thd))
   {
     token event = row_settings_event(thd, QUERY_EVENT, 0);
