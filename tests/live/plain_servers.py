@@ -207,6 +207,10 @@ class Servers:
         """Return the end of each server's log."""
         return self._sh(f"tail -v -n 40 {_SHARED}/*.log")
 
+    def errors(self) -> str:
+        """Return the last errors in each server's log."""
+        return self._sh(f"cd {_SHARED}; for log in *.log; do grep -aH ERROR $log | tail -n 3 | cut -c -400; done")
+
     def _start(self, number: int) -> None:
         files = f"{_SHARED}/{number}"
         options, first_node = self._servers[number]

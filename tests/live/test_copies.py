@@ -10,11 +10,18 @@ from swarmbook.images.pins import recipe_of
 from swarmbook.params import Params
 
 from .generated.copies import CopyStopped, running_copies
+from .generated.copy_search import search_copies
 from .generated.servers import script_of
 from .plain_servers import servers_of
 
+STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "900"))
+SEED = int(os.environ.get("SWARMBOOK_GENERATED_SEED", "1"))
+FIRST_BATCH = int(os.environ.get("SWARMBOOK_GENERATED_FIRST_BATCH", "0"))
+KEEP_GOING = os.environ.get("SWARMBOOK_GENERATED_KEEP_GOING") == "1"
 #: Another member image to test, such as that of an earlier commit. SWARMBOOK_TEST_SERIES must name its series.
 IMAGE = os.environ.get("SWARMBOOK_TEST_IMAGE")
+#: Options for the members of the generated sessions, such as those of an earlier commit.
+SETTINGS = os.environ.get("SWARMBOOK_TEST_SETTINGS", "").split()
 SERIES = [
     pytest.param(series, marks=[] if series == "11.8" else [pytest.mark.long])
     for series in os.environ.get("SWARMBOOK_TEST_SERIES", "11.8 10.11").split()
@@ -144,3 +151,53 @@ def test_a_failed_load_keeps_the_transactions_earlier_rows_on_every_member(serve
         writer.rows("COMMIT")
         for member in (writer, reader):
             assert_loaded(member, {"t": ([], (1, 7))})
+
+
+def test_the_other_members_of_a_standby_apply_sequence_changes_and_selected_tables(servers, series):
+    """The tables are created several times, because a fault depends on which applier gets the next change."""
+    statements = ["CREATE SEQUENCE numbers NOCACHE", "DO NEXTVAL(numbers)", "DO NEXTVAL(numbers)"]
+    expected = {}
+    for number in range(6):
+        for name, rows in ((f"filled{number}", 2000), (f"empty{number}", 0)):
+            statements.append(f"CREATE TABLE {name} {TABLE} SELECT seq AS id, 1 AS n FROM seq_1_to_2000 LIMIT {rows}")
+            statements.append(f"INSERT INTO {name} VALUES (0, 1)")
+            expected[name] = [], (rows + 1, rows + 1)
+    with running_copies(servers, series) as copies:
+        members = copies.start_cluster("source", "writer", "reader")
+        members[0].load("test", script_of(statements))
+        for source in members:
+            names = f"replica of the {source.name}", f"peer of the replica of the {source.name}"
+            replica, peer = copies.start_cluster(source.name, *names, is_standby=True)
+            copies.replicate(replica, source)
+            copies.catch_up()
+            assert_loaded(peer, expected)
+            assert peer.rows("SELECT next_not_cached_value FROM numbers") == [(3,)]
+
+
+def test_a_standby_keeps_its_members_after_a_drop_that_partly_fails(servers, series):
+    with running_copies(servers, series) as copies:
+        (source,) = copies.start_cluster("source", "writer")
+        replica, peer = copies.start_cluster("standby", "replica", "peer", is_standby=True)
+        copies.replicate(replica, source)
+        for kind, definition in (("TABLE", TABLE), ("SEQUENCE", "NOCACHE")):
+            source.rows(f"CREATE {kind} dropped {definition}")
+            assert source.error_of(f"DROP {kind} missing, dropped")
+        source.rows(f"CREATE TABLE t {TABLE} SELECT 1 AS id, 7 AS n")
+        copies.catch_up()
+        for member in (replica, peer):
+            assert_loaded(member, {"t": ([], (1, 7))})
+            assert member.rows("SHOW TABLES") == [("t",)]
+
+
+def test_generated_sessions_give_every_copy_the_contents_of_a_standalone_server(servers, series):
+    report = search_copies(
+        servers,
+        series,
+        statements=STATEMENTS,
+        seed=SEED,
+        first_batch=FIRST_BATCH,
+        keep_going=KEEP_GOING,
+        settings=SETTINGS,
+    )
+    assert not report.failures, "\n".join(report.failures)
+    assert report.succeeded > report.statements / 2

@@ -3,6 +3,7 @@
 import contextlib
 import re
 import subprocess
+import time
 from pathlib import Path
 
 import pymysql
@@ -25,6 +26,8 @@ _CONTAINER_SETTINGS = re.compile(
     r"datadir|socket|pid_file|tmpdir|port|bind_address|ssl_.*|tls_version|require_secure_transport|plugin_load_add"
     r"|wsrep_(provider.*|cluster_address|node_.*|sst_.*|status_file)"
 )
+#: Seconds without an answer after which a server counts as stopped.
+_STOPPED_AFTER_S = 90
 _PLAIN_OPTIONS = ["character_set_server=utf8mb4", "log_bin_trust_function_creators=ON"]
 #: The zone tables are not replicated, so every server has its own. The generated sessions use this named zone.
 _LOAD_TIME_ZONE = b"""SET SESSION wsrep_on = OFF, sql_log_bin = OFF;
@@ -67,9 +70,10 @@ def member_options(params, member):
 class Copies:
     """Starts servers on request, and returns a root session on each. A group has at most ten servers."""
 
-    def __init__(self, servers, series, sessions):
+    def __init__(self, servers, series, settings, sessions):
         self._servers = servers
         self._series = series
+        self._settings = settings
         self._sessions = sessions
         self._numbers = {}
         self._sources = {}
@@ -85,7 +89,7 @@ class Copies:
         params = Params(cluster=cluster, mariadb_version=self._series, mariadb_binlog_days=1)
         params = params.model_copy(update={"standby_of": standby_of})
         first = len(self._numbers)
-        options = [member_options(params, name) for name in names]
+        options = [[*member_options(params, name), *self._settings] for name in names]
         if len(names) == 1:
             self._servers.add(first, *options, first_node=first)
         else:
@@ -110,10 +114,10 @@ class Copies:
 
     def replay(self, member):
         """Replay a member's binary logs on empty data as a restore does, and return that server. Raises CopyStopped."""
-        name = f"the replay of {member.name}'s log"
-        gtid = _last_gtids(member)
+        name = f"the replay of the logs of {member.name}"
+        ((domain, datadir),) = member.rows("SELECT @@wsrep_gtid_domain_id, @@datadir")
+        (gtid,) = (gtid for gtid in _last_gtids(member).split(",") if gtid.startswith(f"{domain}-"))
         folder, folder_in_container = self._servers.shared_folder(f"relay{len(self._numbers)}")
-        ((datadir,),) = member.rows("SELECT @@datadir")
         logs = [log for log, *_ in member.rows("SHOW BINARY LOGS")]
         reader = Reader(gtid.rpartition("-")[0], keeps_events=True)
         reader.feed(subprocess.check_output([*member.prefix, "tar", "-C", datadir, "-c", *logs], input=b""))
@@ -130,6 +134,10 @@ class Copies:
             raise CopyStopped(f"{name} has stopped: {re.findall('Last_SQL_Error: (.*)', output)}") from None
         return server
 
+    def errors(self):
+        """Return the last errors that the servers have logged. They are numbered in the order of their start."""
+        return self._servers.errors()
+
     def _open(self, name, number):
         self._numbers[name] = number
         connection = self._sessions.enter_context(self._connect(name))
@@ -139,12 +147,13 @@ class Copies:
 
     def _connect(self, name):
         return self._servers.connect(
-            self._numbers[name], autocommit=True, conv=None, use_unicode=True, init_command="SET time_zone = '+00:00'"
+            self._numbers[name],
+            autocommit=True,
+            conv=None,
+            use_unicode=True,
+            read_timeout=_STOPPED_AFTER_S,
+            init_command="SET time_zone = '+00:00'",
         )
-
-    def login(self, server, user):
-        """Return PyMySQL's arguments for an account without a password."""
-        return {"unix_socket": server.connection.unix_socket, "user": user, "ssl_disabled": True}
 
 
 def _last_gtids(server):
@@ -153,20 +162,26 @@ def _last_gtids(server):
 
 
 def _wait_for_replica(name, connection, gtids):
+    limit = time.monotonic() + _STOPPED_AFTER_S
+
     def has_applied():
         with connection.cursor(pymysql.cursors.DictCursor) as cursor:
             cursor.execute("SHOW SLAVE STATUS")
             status = cursor.fetchone()
             if error := status["Last_SQL_Error"] or status["Last_IO_Error"]:
                 raise CopyStopped(f"{name} has stopped: {error}")
+            if time.monotonic() > limit:
+                raise CopyStopped(
+                    f"{name} does not reach {gtids}, and has the state {status['Slave_SQL_Running_State']}"
+                )
             cursor.execute("SELECT MASTER_GTID_WAIT(%s, 0.5) = 0 AS reached", [gtids])
             return cursor.fetchone()["reached"]
 
-    until(has_applied, why=f"{name} has not reached {gtids}")
+    until(has_applied)
 
 
 @contextlib.contextmanager
-def running_copies(servers, series):
-    """Yield an empty group of servers, which are all stopped afterwards."""
+def running_copies(servers, series, settings=()):
+    """Yield an empty group of servers, which are all stopped afterwards. ``settings`` override the members' options."""
     with servers.running(0), contextlib.ExitStack() as sessions:
-        yield Copies(servers, series, sessions)
+        yield Copies(servers, series, settings, sessions)

@@ -57,11 +57,13 @@ _PARTS = {
         "HOUR(ts)", "CONCAT(s, 'é')", "s REGEXP 'É . '", "HEX(AES_ENCRYPT(s, 'k'))", "CAST(TIME(d) AS DATETIME)",
         "COLLATION(CONVERT(s USING <charset>))", "COLLATION(_utf8mb4 'a')", "HEX(WEIGHT_STRING(s))", "s = 'A'",
     ],
+    "stored_expression": ["<expression>"],
+    "wait": ["NOWAIT"],
     "column": [
         "<type>", "<type>", "<type> NOT NULL", "INT DEFAULT <i>", "VARCHAR(60) DEFAULT <text>",
         "TIMESTAMP NOT NULL DEFAULT '2020-06-01 12:00:00'", "TIMESTAMP(6) DEFAULT NOW(6) ON UPDATE NOW(6)",
         "DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6)", "VARCHAR(99) DEFAULT (<expression>)", "VARCHAR(99) DEFAULT (<expression>)",
-        "VARCHAR(99) AS (<expression>) STORED", "VARCHAR(99) AS (<expression>) VIRTUAL", "INT INVISIBLE DEFAULT 1",
+        "VARCHAR(99) AS (<stored_expression>) STORED", "VARCHAR(99) AS (<expression>) VIRTUAL", "INT INVISIBLE DEFAULT 1",
         "INT CHECK (n < 50)", "INT DEFAULT NULL REFERENCES t1 (id)", "INT COMMENT 'DEFAULT UUID()'",
     ],
     # Every function of the server is tried with each of these lists of arguments.
@@ -140,7 +142,7 @@ _STATEMENTS = {
         *["ALTER TABLE <t> <clause>"] * 16, *["ALTER TABLE <if_exists> <t> <clause>, <clause>"] * 4,
         # A failure after a note, which is part of the members' vote: PXC-4683.
         "SET STATEMENT sql_notes = 0 FOR ALTER TABLE <t> DROP IF EXISTS missing, ADD id INT",
-        "ALTER ONLINE TABLE <t> NOWAIT <clause>", "ALTER TABLE t5 <partition_clause>", "ALTER TABLE <t> <partition_clause>",
+        "ALTER ONLINE TABLE <t> <wait> <clause>", "ALTER TABLE t5 <partition_clause>", "ALTER TABLE <t> <partition_clause>",
         *["<create> TABLE <new> <table>"] * 4, "CREATE TABLE IF NOT EXISTS <new> <table>",
         *["CREATE TABLE <if_missing> <new> <filled_table>"] * 2,
         "<create> TEMPORARY TABLE <new> <filled_table>", "<create> TEMPORARY TABLE <new> <table>", "DROP TEMPORARY TABLE <if_exists> <t>",
@@ -213,7 +215,7 @@ _REPORTS = {
         # A write that is the first to open a sequence, and does not use it.
         ["RENAME TABLE q1 TO swap, swap TO q1", "UPDATE t7 SET n = IF(id < 0, NEXTVAL(q1), n + 1) WHERE id < 9"],
         # A stored column that depends on the session, which appliers compute again.
-        ["ALTER TABLE t7 ADD IF NOT EXISTS e DECIMAL(30, 12) AS (HOUR(ts) + n / 7) STORED", "UPDATE t7 SET n = n + 1 WHERE id < 9"],
+        ["ALTER TABLE t7 ADD IF NOT EXISTS e DECIMAL(30, 12) AS (<stored_number>) STORED", "UPDATE t7 SET n = n + 1 WHERE id < 9"],
         # A bulk insert into an empty table, as a dump makes it.
         [
             "SET unique_checks = 0, foreign_key_checks = 0", f"CREATE OR REPLACE TABLE t9 (id INT PRIMARY KEY, {COLUMNS})", "BEGIN",
@@ -235,6 +237,7 @@ _REPORTS = {
         "CREATE OR REPLACE INDEX i3 ON t2 (n)", "OPTIMIZE TABLE t2", "RENAME TABLE t2 TO swap, swap TO t2", "ALTER TABLE t3 FORCE",
         "TRUNCATE t3",
     ],
+    "stored_number": ["HOUR(ts) + n / 7"],
     "late_failure": ["INSERT INTO t7 (id, n) SELECT 5000 + seq % 1999, seq FROM seq_1_to_2000"],
     "locked_failure": [
         "<late_failure>", "DO 1; <late_failure>", "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR 1062 DO 1; <late_failure>; END",
@@ -251,10 +254,54 @@ _CASCADES = {
     "action": ["CASCADE", "CASCADE", "SET NULL", "RESTRICT"],
     "versioning": ["COMMENT 'a'"],
     "add_versioning": ["FORCE"],
+    "replace": ["REPLACE"],
 }
 _HISTORY = {
     "action": ["RESTRICT"],
     "versioning": ["WITH SYSTEM VERSIONING"],
     "add_versioning": ["ADD SYSTEM VERSIONING"],
+    # The cluster deletes and inserts, which gives a row that the same statement has inserted one more version.
+    "replace": ["INSERT IGNORE"],
 }
 GRAMMARS = [_PARTS | _STATEMENTS | _REPORTS | features for features in (_CASCADES, _CASCADES, _HISTORY)]
+
+#: The forms of a batch that is also compared on standbys and replays. They add to those above, or replace them.
+COPY_FORMS = {
+    # A replica computes a stored column again, with its own settings.
+    "stored_expression": ["n + id", "CONCAT(s, 'é')", "YEAR(d)"],
+    "stored_number": ["n * 7"],
+    # With NOWAIT, InnoDB's background threads can make the statement fail on the standalone server.
+    "wait": ["WAIT 60"],
+    # A replica misreads the names and comments of views and routines from a session outside UTF-8: see docs/limits.md.
+    "view": ["v1", "v2", "v3", "v3"],
+    "characteristic": ["", "SQL SECURITY INVOKER", "COMMENT 'a'", "DETERMINISTIC"],
+    # The settings that mariadb-dump, mydumper, phpMyAdmin and the migration tools of frameworks send.
+    "tool_setting": [
+        *["SET <checks>"] * 4, "SET foreign_key_checks = 1, unique_checks = 1", "SET sql_log_bin = 0",
+        "/*!40014 SET @OLD_UNIQUE_CHECKS=@@UNIQUE_CHECKS, UNIQUE_CHECKS=0 */",
+        "/*!40014 SET @OLD_FOREIGN_KEY_CHECKS=@@FOREIGN_KEY_CHECKS, FOREIGN_KEY_CHECKS=0 */",
+        "/*!40101 SET @OLD_SQL_MODE=@@SQL_MODE, SQL_MODE='NO_AUTO_VALUE_ON_ZERO' */", "/*!40103 SET TIME_ZONE='+00:00' */",
+        "/*!40111 SET @OLD_SQL_NOTES=@@SQL_NOTES, SQL_NOTES=0 */", "/*!40101 SET NAMES utf8mb4 */", "/*!40101 SET NAMES binary */",
+        "SET check_constraint_checks = 0", "SET innodb_strict_mode = 0", "SET system_versioning_alter_history = KEEP",
+        "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
+    ],
+    "checks": ["foreign_key_checks = 0", "foreign_key_checks = 0, unique_checks = 0", "foreign_key_checks = 0, unique_checks = 0"],
+    "load": [
+        ["SET <checks>", "TRUNCATE <t:1>", "<fill>"],
+        ["SET <checks>", "DROP TABLE IF EXISTS <new:1>", "CREATE TABLE <new:1> <table>", "INSERT INTO <new:1> <loaded_rows>"],
+        ["SET <checks>", "DROP TABLE IF EXISTS <new:1>", "CREATE TABLE <new:1> <filled_table>"],
+        ["SET <checks>", "TRUNCATE <t:1>", "BEGIN", "<fill>", "<fill>", "<write>", "<transaction>", "<write>", "COMMIT"],
+        ["SET <checks>", "TRUNCATE <t:1>", "TRUNCATE t7", "BEGIN", "<fill>", "INSERT INTO t7 <loaded_rows>", "COMMIT"],
+        [
+            "SET <checks>", "TRUNCATE <t:1>", "LOCK TABLES <t:1> WRITE", "/*!40000 ALTER TABLE <t:1> DISABLE KEYS */", "SET autocommit = 0",
+            "<fill>", "<fill>", "/*!40000 ALTER TABLE <t:1> ENABLE KEYS */", "UNLOCK TABLES", "COMMIT", "SET autocommit = 1",
+        ],
+        ["SET STATEMENT foreign_key_checks = 0 FOR TRUNCATE <t:1>", "SET STATEMENT <checks> FOR <fill>"],
+    ],
+    "fill": [
+        *["INSERT INTO <t:1> <loaded_rows>"] * 3, "INSERT IGNORE INTO <t:1> <loaded_rows>", "<replace> INTO <t:1> <fields> VALUES <row:1>, <row:1>",
+        "INSERT INTO <t:1> <fields> VALUES <row:1>, <row>, <row:1> ON DUPLICATE KEY UPDATE n = 99",
+    ],
+    # The larger insert takes several events of the binary log.
+    "loaded_rows": ["<fields> VALUES <row>", f"<fields> {_ROWS}", f"<fields> {_ROWS}", "(id, n, s) SELECT 100 + seq, seq, MD5(seq) FROM seq_1_to_400"],
+}  # fmt: skip

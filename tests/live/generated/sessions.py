@@ -125,6 +125,7 @@ def run_sessions(params, login, *, statements, seed, first_batch=0, kinds=KINDS,
                         batch.run_together(members)
                     else:
                         batch.run_alone(members, reference, reference_login)
+                    batch.check_for_false_alarms(members)
                     if after_batch:
                         after_batch(members[0], report)
                     else:
@@ -267,10 +268,9 @@ class Batch:
         last_commit = on_writer.pop("table last_commit", None)
         if not (last_commit and last_commit.rows):
             self.fail("a commit after the batch failed")
-        self._check_for_false_alarms(members)
         return on_writer
 
-    def _check_for_false_alarms(self, members):
+    def check_for_false_alarms(self, members):
         """The agents must also find the definitions equal."""
 
         def agents_agree():

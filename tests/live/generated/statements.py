@@ -2,7 +2,7 @@
 
 import re
 
-from .forms import GRAMMARS, START
+from .forms import COPY_FORMS, GRAMMARS, START
 from .grammar import expand_all
 
 _VARIABLES = """SELECT LOWER(VARIABLE_NAME), VARIABLE_TYPE, DEFAULT_VALUE, NUMERIC_MIN_VALUE, ENUM_VALUE_LIST
@@ -40,6 +40,7 @@ WEIGHTS = {
     "alone": _MIX | {"lone_change": 2},
     "together": _MIX | {"unrepeatable_write": 4},
     "reports": {"report": 1},
+    "copies": _MIX | {"load": 8, "tool_setting": 4},
 }
 
 
@@ -72,6 +73,8 @@ class Statements:
         self._rng = rng
         self._variables, functions = vocabulary
         self._grammar = rng.choice(GRAMMARS) | {"function": functions}
+        if kind == "copies":
+            self._grammar |= COPY_FORMS
         self._weights = WEIGHTS[kind]
 
     def start(self):
