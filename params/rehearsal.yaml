@@ -1,7 +1,8 @@
 # REHEARSAL of softlayer.yaml: simulates the cloud with lab machines on this computer. Nothing is ordered or charged.
-# Written by: swarmbook rehearse softlayer.yaml. Only the next two lines differ from that file.
+# Written by: swarmbook rehearse softlayer.yaml. Only the next 3 lines differ from that file.
 cluster: cloud-rehearsal
 sl_endpoint: rehearsal
+docker_source: system
 
 # A cluster on three Ubuntu 24.04 instances in IBM Cloud Classic (SoftLayer). The instances cost money.
 # Set your credentials in SL_USERNAME and SL_API_KEY, or in ~/.softlayer (slcli config setup).

@@ -18,6 +18,7 @@ sl_network_speed: 1000
 sl_public_vlan: 0
 sl_private_vlan: 0
 sl_tags: []
+docker_source: docker  # Ubuntu 24.04 ships Docker 29.1.3, which can lose service names
 
 # public: connect over the Internet. private: connect over the account's VPN, so no public port needs to be open.
 sl_ssh_interface: public

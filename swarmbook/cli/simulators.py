@@ -1,6 +1,5 @@
 """The commands `rehearse` and `lab-hosts`, which simulate cloud instances and your own hosts."""
 
-import re
 import threading
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.cli.common import example, say, with_parameters
 from swarmbook.model.rundir import home
 from swarmbook.params import Params, load_params
+lazy from swarmbook.components.host.distros import guess_release, lacks_engine_package
 lazy from swarmbook.providers.lab.hosts import create_hosts, remove_hosts
 lazy from swarmbook.providers.softlayer.simulator import Fault
 lazy from swarmbook.providers.softlayer.simulator.auth import slcli_config_file
@@ -109,16 +109,17 @@ def _write_rehearsal_file(path: Path, out: Path, params: Params) -> None:
             where=str(out),
             next="choose a different file with --out FILE",
         )
+    changed = {"cluster": f"{params.cluster}-rehearsal", "sl_endpoint": "rehearsal"}
+    # Docker's repository may be unreachable, and the simulated guests can install their system's package.
+    if params.docker_source == "docker" and not lacks_engine_package(guess_release(params.sl_os)):
+        changed["docker_source"] = "system"
     kept = [
-        line
-        for line in path.read_text(encoding="utf-8").splitlines()
-        if not re.match(r"(sl_endpoint|cluster)\s*:", line)
+        line for line in path.read_text(encoding="utf-8").splitlines() if line.partition(":")[0].rstrip() not in changed
     ]
     head = [
         f"{_HEADER_PREFIX}{path.name}: simulates the cloud with lab machines on this computer. Nothing is ordered or charged.",
-        f"# Written by: swarmbook rehearse {path.name}. Only the next two lines differ from that file.",
-        f"cluster: {params.cluster}-rehearsal",
-        "sl_endpoint: rehearsal",
+        f"# Written by: swarmbook rehearse {path.name}. Only the next {len(changed)} lines differ from that file.",
+        *(f"{name}: {value}" for name, value in changed.items()),
         "",
     ]
     out.write_text("\n".join([*head, *kept]) + "\n", encoding="utf-8")

@@ -28,7 +28,16 @@ from swarmbook.images.network import CA_BUNDLE, ca_bundle, proxy_arguments, prox
 from swarmbook.images.releases import RELEASES_URL, consul_versions, dockerfile_and_arguments, download_problem
 from swarmbook.ssh.fleet import fan_out
 
-__all__ = ["LABEL", "Recipe", "ensure_image", "has_verified_image", "node_image", "rebuild_images", "remove_images"]
+__all__ = [
+    "LABEL",
+    "Recipe",
+    "ensure_image",
+    "find_image",
+    "has_verified_image",
+    "node_image",
+    "rebuild_images",
+    "remove_images",
+]
 
 #: The number of hex digits of each hash in a tag (48 bits). The content hash is verified against the image itself.
 _DIGITS = 12
@@ -57,6 +66,7 @@ class Recipe:
             hash, because it can only be read from a Docker Engine.
         architecture: The nodes' CPU architecture, if it differs from the building engine's. Not part of the hash, so
             that operators on different computers agree on a cluster's images.
+        may_fall_back: Whether Debian's Consul may replace a release that cannot be downloaded. Not part of the hash.
     """
 
     name: str
@@ -65,6 +75,7 @@ class Recipe:
     version: str = ""
     current_version: str = ""
     architecture: str = ""
+    may_fall_back: bool = False
 
     @property
     def hash(self) -> str:
@@ -116,31 +127,37 @@ def has_verified_image(engine: Engine, tag: str) -> bool:
     return bool(dash) and engine.image_layers_hash(tag)[:_DIGITS] == content
 
 
-def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
-    """Find the engine's most recent image of a recipe, or build one.
-
-    Returns:
-        The tag, and whether the image had to be built.
-    """
+def find_image(engine: Engine, recipe: Recipe) -> str:
+    """Return the tag of the engine's most recent image of a recipe; empty if there is none."""
     # None matches images without a version label, which are all images except Consul's.
     versions = (
         None,
-        *consul_versions(recipe.source, recipe.version or recipe.current_version),
+        *consul_versions(recipe.source, recipe.version or recipe.current_version, may_fall_back=recipe.may_fall_back),
     )
     for image in labelled_images(engine, f"{RECIPE}={recipe.hash}"):
-        if image.labels.get(ARCHITECTURE, "") != recipe.architecture:
+        if (
+            image.labels.get(ARCHITECTURE, "") != recipe.architecture
+            or image.labels.get(CONSUL_VERSION) not in versions
+        ):
             continue
         # A new cluster gets the fallback only while the default release is still unavailable.
         is_new = not (recipe.version or recipe.current_version)
         if is_new and image.labels.get(CONSUL_FALLBACK) and not download_problem(RELEASES_URL):
             continue
         for tag in image.tags:
-            if (
-                recipe.matches_tag(tag)
-                and image.labels.get(CONSUL_VERSION) in versions
-                and has_verified_image(engine, tag)
-            ):
-                return tag, False
+            if recipe.matches_tag(tag) and has_verified_image(engine, tag):
+                return tag
+    return ""
+
+
+def ensure_image(engine: Engine, recipe: Recipe) -> tuple[str, bool]:
+    """Find the engine's most recent image of a recipe, or build one.
+
+    Returns:
+        The tag, and whether the image had to be built.
+    """
+    if tag := find_image(engine, recipe):
+        return tag, False
     return _build_and_tag(
         engine, recipe, find_base(engine, recipe.base, architecture=recipe.architecture), fresh=False
     ), True
@@ -193,7 +210,7 @@ def _build_and_tag(engine: Engine, recipe: Recipe, base: Base, *, fresh: bool) -
     if recipe.architecture:
         labels[ARCHITECTURE] = recipe.architecture
     dockerfile, arguments = dockerfile_and_arguments(
-        recipe.name, recipe.source, recipe.version or recipe.current_version
+        recipe.name, recipe.source, recipe.version or recipe.current_version, may_fall_back=recipe.may_fall_back
     )
     with doing("here", f"docker build -t {recipe.tag}") as report:
 

@@ -13,6 +13,7 @@ from swarmbook.images import Recipe, has_verified_image
 from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.images.releases import STOCK_SERVER, licence_notice
 from swarmbook.params import Params
+from swarmbook.params.lab_machines import uses_lab_machines
 
 REQUIRED_IMAGES = ("consul", "galera")
 _PINS_FILE = "images.json"
@@ -23,7 +24,13 @@ _BASE_IMAGE_BY_SERIES = {"10.11": "debian:bookworm-slim"}
 def recipe_of(params: Params, name: str) -> Recipe:
     """Return the recipe for the image in the folder ``name`` of ``swarmbook/images``."""
     if name == "consul":
-        return Recipe(name, params.lab_base_image, params.consul_source, params.consul_version)
+        return Recipe(
+            name,
+            params.lab_base_image,
+            params.consul_source,
+            params.consul_version,
+            may_fall_back=uses_lab_machines(params),
+        )
     base = (
         _BASE_IMAGE_BY_SERIES.get(params.mariadb_version, params.lab_base_image)
         if name in ("galera", "backup")

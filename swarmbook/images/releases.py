@@ -1,15 +1,16 @@
 """Chooses the Consul version and where it comes from: HashiCorp's signed release, or Debian 11's package."""
 
-import contextlib
 import queue
 import tempfile
 import threading
+import time
 from typing import Any
 
 import requests
 from requests.adapters import HTTPAdapter
 
 from swarmbook.base.activity import doing
+from swarmbook.base.errors import WorldError
 from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.proxies import register_proxy_passwords
 from swarmbook.base.secrets import mask
@@ -26,20 +27,25 @@ CLOUD_GUEST = "cloud"
 STOCK_SERVER = "stock"
 #: Whether each connection attempt is limited to IPv4. If IPv6 is broken, its addresses use up an attempt's whole time.
 _ATTEMPT_IS_IPV4_ONLY = (False, True, False)
+#: The pauses, in seconds, between the checks of the release server before a run on real hosts stops.
+_RETRY_PAUSES_S = (2.0, 5.0)
 
 
-def consul_versions(source: str, version: str) -> tuple[str, ...]:
+def consul_versions(source: str, version: str, *, may_fall_back: bool = False) -> tuple[str, ...]:
     """List the Consul versions that an image may contain, the preferred one first.
 
     Args:
         source: The parameter ``consul_source``.
         version: The parameter ``consul_version``, or else the cluster's current version. Empty for a new cluster.
+        may_fall_back: Whether a new cluster may get Debian's Consul without requesting it.
     """
     if source == "debian":
         return (DEBIAN_VERSION,)
     if source == "hashicorp" and version in ("", DEBIAN_VERSION):
         return (DEFAULT_VERSION,)
-    return (version,) if version else (DEFAULT_VERSION, DEBIAN_VERSION)
+    if version:
+        return (version,)
+    return (DEFAULT_VERSION, DEBIAN_VERSION) if may_fall_back else (DEFAULT_VERSION,)
 
 
 def licence_notice(source: str, version: str) -> str:
@@ -54,21 +60,45 @@ def licence_notice(source: str, version: str) -> str:
     )
 
 
-def dockerfile_and_arguments(name: str, source: str, version: str) -> tuple[str, dict[str, str]]:
+def dockerfile_and_arguments(
+    name: str, source: str, version: str, *, may_fall_back: bool = False
+) -> tuple[str, dict[str, str]]:
     """Return an image's Dockerfile and its build arguments, apart from the base image.
 
-    ``source`` and ``version`` are as in :func:`consul_versions`.
+    The other arguments are as in :func:`consul_versions`.
+
+    Raises:
+        WorldError: ``auto`` selects the default release, which is unreachable, and there is no fallback.
     """
     if name == "galera":
         return "Dockerfile", {"CORRECTIONS": "no" if source == STOCK_SERVER else "yes"}
     if name != "consul":
         return "Dockerfile.cloud" if source == CLOUD_GUEST else "Dockerfile", {}
-    chosen, *fallback = consul_versions(source, version)
+    chosen, *fallback = consul_versions(source, version, may_fall_back=may_fall_back)
     if chosen == DEBIAN_VERSION:
         return "Dockerfile.package", {}
     if fallback and (problem := download_problem(RELEASES_URL)):
         return "Dockerfile.package", {"FALLBACK_REASON": f"{RELEASES_URL}: {problem}"}
+    if source == "auto" and not version and not fallback:
+        require_release_server()
     return "Dockerfile", {"CONSUL_VERSION": chosen}
+
+
+def require_release_server() -> None:
+    """Raise ``WorldError`` if HashiCorp's release server stays unreachable through several checks."""
+    for pause_s in _RETRY_PAUSES_S:
+        if not download_problem(RELEASES_URL):
+            return
+        time.sleep(pause_s)
+    if problem := download_problem(RELEASES_URL):
+        raise WorldError(
+            f"Consul {DEFAULT_VERSION} cannot be downloaded",
+            where=RELEASES_URL,
+            seen=problem,
+            next="check this computer's network, proxy variables and SSL_CERT_FILE, and run again; "
+            f"or set consul_source: debian to accept Consul {DEBIAN_VERSION}, "
+            "which gets no security updates and cannot be upgraded without a rebuild",
+        )
 
 
 class _Ipv4Adapter(HTTPAdapter):
@@ -89,10 +119,11 @@ def download_problem(address: str, timeout_s: float = 4.0) -> str:
     """Return why a release server is unreachable; empty if it is reachable. ``timeout_s`` covers all attempts.
 
     A slow or overloaded server counts as reachable, because the download has its own retries and fails the build if
-    they run out. The connection attempts overlap, so one lost packet does not decide the result. Each attempt runs in a
-    thread, because DNS lookups have no timeout.
+    they run out. The connection attempts overlap, so one lost packet does not decide the result, and a failed
+    attempt is repeated. Each attempt runs in a thread, because DNS lookups have no timeout.
     """
     results: queue.SimpleQueue[str] = queue.SimpleQueue()
+    problems: list[str] = []
     register_proxy_passwords(include_weak=True)
 
     def attempt(ipv4_only: bool) -> None:
@@ -109,14 +140,21 @@ def download_problem(address: str, timeout_s: float = 4.0) -> str:
         except Exception as error:
             if not is_external(error):
                 raise
-            if not ipv4_only:  # a computer without IPv4 may still reach the server
+            if problems or not ipv4_only:  # a computer without IPv4 may still reach the server
                 results.put(mask(describe_error(error)))
 
     with doing("here", f"curl -I {address}/consul/"), tempfile.NamedTemporaryFile("w") as bundle:
         bundle.write(ca_bundle())
         bundle.flush()
         for ipv4_only in _ATTEMPT_IS_IPV4_ONLY:
+            if problems:
+                time.sleep(timeout_s / 20)
             threading.Thread(target=attempt, args=(ipv4_only,), daemon=True).start()
-            with contextlib.suppress(queue.Empty):
-                return results.get(timeout=timeout_s / len(_ATTEMPT_IS_IPV4_ONLY))
-    return f"no connection within {timeout_s:g} s"
+            try:
+                problem = results.get(timeout=timeout_s / len(_ATTEMPT_IS_IPV4_ONLY))
+            except queue.Empty:
+                continue
+            if not problem:
+                return ""
+            problems.append(problem)
+    return problems[0] if problems else f"no connection within {timeout_s:g} s"

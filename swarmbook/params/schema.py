@@ -277,7 +277,7 @@ class Params(BaseModel):
     consul_source: Literal["auto", "hashicorp", "debian"] = _param(
         "auto",
         "01 03 04 05 06",
-        "source of Consul: hashicorp (signed release), debian (1.8.7, no security updates), or auto (hashicorp if reachable)",
+        "source of Consul: hashicorp (signed release), debian (1.8.7, no security updates), or auto (hashicorp; a lab falls back to debian)",
     )
     consul_version: ConsulVersion = _param(
         "",

@@ -127,7 +127,7 @@ def test_the_ec2_sample_supports_build_node_replacement_and_cancel(ec2):
 @pytest.mark.long
 @pytest.mark.timeout(2400)
 def test_the_softlayer_sample_supports_build_node_replacement_and_cancel(make_lab):
-    lab = shipped(make_lab, "softlayer.yaml", sl_endpoint="rehearsal")
+    lab = shipped(make_lab, "softlayer.yaml", sl_endpoint="rehearsal", docker_source="system")
     build(lab)
     node = inventory(lab)["sw1"]
     routes = {route["dst"]: route["dev"] for route in json.loads(sh(lab, "sw1", "ip -j -4 route"))}

@@ -14,10 +14,11 @@ from swarmbook.docker.api import Engine, local_engine
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.docker.transfer import send_images
 from swarmbook.docker.types import docker_architecture
-from swarmbook.images import Recipe, ensure_image, has_verified_image
+from swarmbook.images import Recipe, ensure_image, find_image, has_verified_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
 from swarmbook.images.pins import REQUIRED_IMAGES, current_tag, pin, pinned_tag, recipe_of, with_deployed_version
+from swarmbook.images.releases import require_release_server
 from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
@@ -94,11 +95,24 @@ def needs_first_build(book: Book) -> bool:
     return book.params.provider != "lab" and not all(current_tag(book.cluster.folder, name) for name in REQUIRED_IMAGES)
 
 
+def require_consul_release(book: Book, architecture: str) -> None:
+    """Raise ``WorldError`` if ``consul_source: auto`` could not give a new cluster on real hosts its Consul."""
+    recipe = recipe_of(book.params, "consul")
+    if recipe.source != "auto" or recipe.version or recipe.may_fall_back or current_tag(book.cluster.folder, "consul"):
+        return
+    if (engine := local_engine()) is not None:
+        emulated = foreign_architecture(engine.info(), architecture)
+        if find_image(engine, replace(recipe, architecture=emulated)):
+            return
+    require_release_server()
+
+
 def build_and_test(book: Book, architecture: str) -> None:
     """Build and test a cluster's first images before its nodes exist, for the given CPU architecture.
 
     The images are not pinned.
     """
+    require_consul_release(book, architecture)
     engine = ensure_engine().recording_to(book.transcript)
     emulated = foreign_architecture(engine.info(), architecture)
 

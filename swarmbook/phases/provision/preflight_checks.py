@@ -22,7 +22,7 @@ from swarmbook.components.host.engine_data import (
 )
 from swarmbook.components.host.ownership import RELEASE_NODE
 from swarmbook.components.host.readiness import wait_for_first_boot
-from swarmbook.components.images.delivery import needs_first_build
+from swarmbook.components.images.delivery import needs_first_build, require_consul_release
 from swarmbook.images.builder import require_builder
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.node import Node
@@ -502,7 +502,9 @@ def preflight(book: Book) -> CheckTable:
     nodes = book.nodes
     all_facts = book.fleet.each(lambda host: _gather_facts(host, nodes, book.params))
     if needs_first_build(book):
-        require_builder(all_facts[nodes[0].name].architecture)
+        architecture = all_facts[nodes[0].name].architecture
+        require_builder(architecture)
+        require_consul_release(book, architecture)
     ports = _inter_node_ports(book.params)
     busy = {node.name: frozenset(ports_in_use(ports, all_facts[node.name], node.private_address)) for node in nodes}
     mtu = {

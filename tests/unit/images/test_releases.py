@@ -17,10 +17,13 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook import images
+from swarmbook.base.errors import WorldError
+from swarmbook.cli.simulators import _write_rehearsal_file
+from swarmbook.components.images import delivery
 from swarmbook.images import releases
 from swarmbook.images.pins import download_notice, pin, recipe_of
 from swarmbook.images.releases import DEFAULT_VERSION, dockerfile_and_arguments, download_problem
-from swarmbook.params import Params
+from swarmbook.params import Params, load_params
 from tests.skips import require_linux, require_programs
 
 VERSION = "1.22.5"
@@ -209,7 +212,7 @@ def test_the_consul_build_depends_on_source_version_and_connectivity(
     problems = {True: "", False: "HTTP status 403"}
     monkeypatch.setattr(releases, "download_problem", lambda _: problems[online])
     expected = ("Dockerfile", {"CONSUL_VERSION": release}) if release else ("Dockerfile.package", {})
-    dockerfile, arguments = dockerfile_and_arguments("consul", source, version)
+    dockerfile, arguments = dockerfile_and_arguments("consul", source, version, may_fall_back=True)
     assert ("403" in arguments.pop("FALLBACK_REASON", "")) is (online is False)
     assert (dockerfile, arguments) == expected
     assert dockerfile_and_arguments("haproxy", "", "") == ("Dockerfile", {})
@@ -240,7 +243,8 @@ def test_a_problem_is_reported_for_a_wrong_path_or_a_stopped_release_server(
 @pytest.mark.parametrize(
     ("answers", "expected"),
     [
-        ([releases.requests.ReadTimeout()], True), ([429], True), ([503], True), ([403], False),
+        ([releases.requests.ReadTimeout()], True), ([429], True), ([503], True), ([403] * 3, False), ([403, 200], True),
+        ([releases.requests.ConnectionError(), releases.requests.ConnectionError(), 200], True),
         ([releases.requests.ConnectionError("Name or service not known")], False),
         (["hangs", 200], True), ([releases.requests.ConnectTimeout(), 200], True), (["hangs"] * 3, False),
         (["hangs", releases.requests.ConnectionError("Network is unreachable"), 200], True),
@@ -390,7 +394,7 @@ def test_the_cause_of_a_fallback_never_shows_the_proxy_password(monkeypatch, sit
     ("problem", "deployed", "rebuilt"), [("", "", True), ("HTTP status 403", "", False), ("", "1.8.7", False)]
 )
 def test_a_new_cluster_reuses_a_fallback_only_while_the_download_fails(monkeypatch, problem, deployed, rebuilt):
-    recipe = images.Recipe("consul", "debian:13", "auto", current_version=deployed)
+    recipe = images.Recipe("consul", "debian:13", "auto", current_version=deployed, may_fall_back=True)
     labels = {images.CONSUL_VERSION: "1.8.7", images.CONSUL_FALLBACK: "no connection"}
     fallback = SimpleNamespace(labels=labels, tags=[f"{recipe.tag}-0"])
     monkeypatch.setattr(images, "labelled_images", lambda *_: [fallback])
@@ -398,3 +402,64 @@ def test_a_new_cluster_reuses_a_fallback_only_while_the_download_fails(monkeypat
     for name in ("has_verified_image", "find_base", "_build_and_tag"):
         monkeypatch.setattr(images, name, lambda *_, **__: True)
     assert images.ensure_image(None, recipe)[1] is rebuilt
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        ({"provider": "lab"}, True),
+        ({"provider": "softlayer", "sl_endpoint": "rehearsal"}, True),
+        ({"provider": "ec2", "ec2_endpoint": "http://127.0.0.1:5000"}, True),
+        ({"provider": "softlayer"}, False),
+        ({"provider": "ec2"}, False),
+        ({"provider": "generic", "hosts": ["sw1=root@127.0.0.1:2201"]}, False),
+    ],
+)
+def test_only_labs_and_simulated_clouds_may_fall_back(values, expected):
+    recipe = recipe_of(Params().model_copy(update=values), "consul")
+    assert recipe.may_fall_back is expected
+    assert recipe.tag == recipe_of(Params(), "consul").tag
+
+
+def test_real_hosts_get_the_release_after_failed_checks_or_nothing(monkeypatch):
+    answers = ["no such host", "no such host", "", *["no such host"] * 3]
+    monkeypatch.setattr(releases, "_RETRY_PAUSES_S", (0, 0))
+    monkeypatch.setattr(releases, "download_problem", lambda _: answers.pop(0))
+    assert dockerfile_and_arguments("consul", "auto", "") == ("Dockerfile", {"CONSUL_VERSION": DEFAULT_VERSION})
+    with pytest.raises(WorldError) as caught:
+        dockerfile_and_arguments("consul", "auto", "")
+    assert caught.value.seen == "no such host" and "consul_source: debian" in caught.value.next
+    assert dockerfile_and_arguments("consul", "auto", "1.8.7") == ("Dockerfile.package", {})
+
+
+@pytest.mark.parametrize(("deployed", "reused"), [("", False), ("1.8.7", True)])
+def test_real_hosts_reuse_a_fallback_image_only_if_they_run_its_version(monkeypatch, deployed, reused):
+    recipe = images.Recipe("consul", "debian:13", "auto", current_version=deployed)
+    labels = {images.CONSUL_VERSION: "1.8.7", images.CONSUL_FALLBACK: "no connection"}
+    monkeypatch.setattr(
+        images, "labelled_images", lambda *_: [SimpleNamespace(labels=labels, tags=[f"{recipe.tag}-0"])]
+    )
+    monkeypatch.setattr(images, "download_problem", lambda _: "no connection")
+    monkeypatch.setattr(images, "has_verified_image", lambda *_: True)
+    assert bool(images.find_image(None, recipe)) is reused
+
+
+def test_a_new_cloud_cluster_stops_before_any_build_and_an_existing_cluster_needs_no_download(monkeypatch, tmp_path):
+    monkeypatch.setattr(releases, "_RETRY_PAUSES_S", ())
+    monkeypatch.setattr(releases, "download_problem", lambda _: "no such host")
+    monkeypatch.setattr(delivery, "local_engine", lambda: None)
+    monkeypatch.setattr(delivery, "ensure_engine", lambda: pytest.fail("an engine was set up"))
+    params = Params().model_copy(update={"provider": "ec2"})
+    book = SimpleNamespace(params=params, cluster=SimpleNamespace(folder=tmp_path))
+    with pytest.raises(WorldError, match="consul_source: debian"):
+        delivery.build_and_test(book, "amd64")
+    pin(tmp_path, {"consul": "swarmbook/consul:0-0"})
+    delivery.require_consul_release(book, "amd64")
+
+
+def test_the_softlayer_sample_avoids_ubuntus_docker_and_its_rehearsal_needs_no_repository(root, tmp_path):
+    sample = root / "params" / "softlayer.yaml"
+    rehearsal = tmp_path / "rehearsal.yaml"
+    _write_rehearsal_file(sample, rehearsal, load_params(sample))
+    assert rehearsal.read_text() == (root / "params" / "rehearsal.yaml").read_text()
+    assert (load_params(sample).docker_source, load_params(rehearsal).docker_source) == ("docker", "system")
