@@ -5,7 +5,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
@@ -13,6 +12,7 @@ from swarmbook.components.images.delivery import ensure_images, image_materials,
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import apply_labels, labelled_nodes, plan_labels
+from swarmbook.components.swarm.rollout import outdated_services, plan_update_waits, wait_for_rollout
 from swarmbook.components.swarm.updates import plan_resumption, resumable_services
 from swarmbook.images.pins import recipe_of
 from swarmbook.model.change import WAITS, Action, Change, Todo
@@ -32,6 +32,7 @@ class StackState:
         specs: The definition hash of each deployed service.
         labelled_nodes: The nodes whose label allows the services to start there.
         paused: The services whose paused update can be resumed.
+        outdated: The services that still have containers with an earlier definition.
     """
 
     missing_images: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -40,6 +41,7 @@ class StackState:
     specs: Mapping[str, str] = field(default_factory=dict)
     labelled_nodes: frozenset[str] = frozenset()
     paused: frozenset[str] = frozenset()
+    outdated: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -107,6 +109,7 @@ class StackStep[State: StackState, Desired: DesiredStack](Step[State, Desired]):
             secrets=engine.secrets(),
             specs=stack.hashes_of(services),
             paused=resumable_services(book.params, services),
+            outdated=outdated_services(book.params, engine, name, services),
             labelled_nodes=labelled_nodes(engine, name),
         )
 
@@ -128,6 +131,7 @@ class StackStep[State: StackState, Desired: DesiredStack](Step[State, Desired]):
         ]
         changes = changes or self.plan_waits(wanted, seen)
         changes = changes or plan_resumption(name, seen.paused & wanted.specs.keys())
+        changes = changes or plan_update_waits(name, seen.outdated & wanted.specs.keys())
         if obsolete := self.obsolete_secrets(wanted, seen):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, names=obsolete))
         return changes
@@ -147,8 +151,10 @@ class StackStep[State: StackState, Desired: DesiredStack](Step[State, Desired]):
             stack.create_configs(
                 book, manager, changes=todo.take(Action.CONFIG), contents=wanted.configs, labels=labels
             )
-            if todo.take(Action.DEPLOY):
-                stack.deploy(book, manager, self.stack_name(params), wanted.document)
+            if deployments := todo.take(Action.DEPLOY):
+                name = self.stack_name(params)
+                part = stack.changed_part(name, wanted.document, seen.specs, deployments)
+                stack.deploy(book, manager, name, wanted.document, part=part)
             # Deploy first, or Swarm would start the old version on newly labelled nodes and replace it at once.
             apply_labels(book, manager, todo.take(Action.LABEL))
             self.wait(book)
@@ -157,19 +163,9 @@ class StackStep[State: StackState, Desired: DesiredStack](Step[State, Desired]):
 
     def wait_for_rollout(self, book: Book, goal: str, main_service: str, problems: Callable[[], list[str]]) -> None:
         """Wait until Swarm has updated every service and ``problems`` returns nothing."""
-        engine = book.engine(require_swarm(book))
         name = self.stack_name(book.params)
-
-        def poll() -> tuple[bool, str]:
-            pending = problems() + [
-                f"{service}: update {state.update}"
-                for service, state in engine.stack_services(name).items()
-                if state.update not in ("", "completed")
-            ]
-            return not pending, "; ".join(pending)
-
         command = f"swarmbook ssh {book.params.nodes[0]} docker service ps --no-trunc {name}_{main_service}"
-        wait_for(goal, poll, timeout_s=book.params.wait_timeout, where="cluster", next=command, first_s=0.2)
+        wait_for_rollout(book, name, goal, next=command, problems=problems)
 
     def check_definitions(self, wanted: Desired, seen: State) -> list[Check]:
         """Check that each deployed service matches the stack file."""
@@ -177,6 +173,8 @@ class StackStep[State: StackState, Desired: DesiredStack](Step[State, Desired]):
         for service, spec in wanted.specs.items():
             name = f"{self.stack_name(wanted.params)}_{service}"
             actual = "matches the stack file" if seen.specs.get(service) == spec else "different"
+            if service in seen.outdated:
+                actual += ", but old containers remain"
             checks.append(equal("cluster", f"definition of service {name}", "matches the stack file", actual))
         return checks
 

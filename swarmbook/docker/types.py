@@ -1,5 +1,7 @@
 """Types for the responses of the Docker Engine API."""
 
+import hashlib
+import json
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -147,6 +149,16 @@ class SwarmNode:
         return self.labels.get("name") or self.hostname
 
 
+def _template_hash(template: Mapping[str, Any] | None) -> str:
+    """Hash the settings of a service's ``TaskTemplate`` or a task's ``Spec`` whose change replaces a container.
+
+    The engine converts both with one function, and then adds ``Runtime`` to the service's template only. A task keeps
+    its old ``Placement`` if its node meets the new one. Listing services inserts no defaults, unlike inspecting one.
+    """
+    compared = {key: value for key, value in (template or {}).items() if key not in ("Runtime", "Placement")}
+    return hashlib.sha256(json.dumps(compared, sort_keys=True).encode()).hexdigest()
+
+
 @dataclass(frozen=True)
 class Service:
     """A swarm service.
@@ -159,6 +171,7 @@ class Service:
         replaces_containers: Whether its last update replaces containers. Docker reports no update state for other
             updates, such as a change of labels.
         stopped: Whether it is scaled to zero replicas.
+        template: The hash of the settings that its tasks should have.
     """
 
     id: str
@@ -167,6 +180,7 @@ class Service:
     update: str
     replaces_containers: bool = False
     stopped: bool = False
+    template: str = field(default="", compare=False)
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Service:
@@ -180,6 +194,7 @@ class Service:
             update=word(str((entry.get("UpdateStatus") or {}).get("State") or "")),
             replaces_containers=bool(before) and before.get("TaskTemplate") != spec.get("TaskTemplate"),
             stopped=spec.get("Mode", {}).get("Replicated", {}).get("Replicas") == 0,
+            template=_template_hash(spec.get("TaskTemplate")),
         )
 
 
@@ -196,6 +211,8 @@ class Task:
         addresses: Its address on each network, by network name.
         service: The ID of its service.
         stopping: Whether it still runs, although the swarm has asked it to stop.
+        should_run: Whether the swarm is starting it or keeps it running.
+        template: The hash of its settings, which equals :attr:`Service.template` if it is up to date.
     """
 
     id: str
@@ -207,6 +224,8 @@ class Task:
     addresses: Mapping[str, str] = field(default_factory=dict)
     service: str = ""
     stopping: bool = False
+    should_run: bool = field(default=False, compare=False)
+    template: str = field(default="", compare=False)
 
     @classmethod
     def from_json(cls, entry: Mapping[str, Any]) -> Task:
@@ -230,6 +249,8 @@ class Task:
             },
             service=node_id(service) if service else "",
             stopping=status["State"] == "running" and entry.get("DesiredState") == "shutdown",
+            should_run=entry.get("DesiredState") in ("ready", "running"),
+            template=_template_hash(entry.get("Spec")),
         )
 
 

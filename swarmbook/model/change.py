@@ -179,6 +179,7 @@ class Action(StrEnum):
     RENEW_SYSTEM = "renew-system"
     # 24: monitoring
     AWAIT_WATCH = "await-watch"
+    AWAIT_UPDATE = "await-update", Fields.service
     # 25: recovery
     # The state is "living" or "stopped". `transactions` is the number of lost transactions, or "UNKNOWN".
     RECOVER = "recover", Fields.position, Fields.state, Fields.transactions.optional()
@@ -236,6 +237,7 @@ WAITS = frozenset(
         Action.AWAIT_MEMBER,
         Action.AWAIT_ENDPOINT,
         Action.AWAIT_WATCH,
+        Action.AWAIT_UPDATE,
         Action.AWAIT_BACKUPS,
         Action.AWAIT_PERSON,
     }

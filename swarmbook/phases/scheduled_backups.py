@@ -35,6 +35,7 @@ from swarmbook.components.images.delivery import (
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.stack_step import DesiredStack, StackState, StackStep
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.rollout import wait_for_rollout
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
@@ -222,14 +223,10 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         """Wait until every scheduler works, and then for the first backup, which may take much longer."""
         params = book.params
         name = backup_stack(book.params)
-        engine = book.engine(require_swarm(book))
         logs = f"swarmbook ssh {params.nodes[0]} docker service logs --tail 20 {name}_{params.members()[-1]}"
 
-        def started() -> tuple[bool, str]:
-            services = engine.stack_services(name)
-            updating = [node for node in params.members() if node in services and services[node].update == "updating"]
-            errors = [f"{node}: {report.error}" for node, report in _reports(book).items() if report.error]
-            return not updating and not errors, "; ".join(errors) or f"updating: {', '.join(updating)}"
+        def errors() -> list[str]:
+            return [f"{node}: {report.error}" for node, report in _reports(book).items() if report.error]
 
         def backed_up() -> tuple[bool, str]:
             reports = _reports(book)
@@ -240,13 +237,8 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
                 )
             return not pending, pending
 
-        wait_for(
-            "the backup schedulers are working",
-            started,
-            timeout_s=params.wait_timeout,
-            where=name,
-            next=logs,
-            first_s=1,
+        wait_for_rollout(
+            book, name, "the backup schedulers are working", next=logs, only=params.members(), problems=errors
         )
         wait_for(
             "the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=1

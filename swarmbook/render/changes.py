@@ -227,6 +227,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.GOSSIP_KEY: _template("gossip key replaced in the live keyring"),
     Action.ELECT: _template("writer election enabled with {} as the first writer; other members set to read-only"),
     Action.AWAIT_ENDPOINT: _template("wait until service {} is healthy"),
+    Action.AWAIT_UPDATE: _template("wait for the update of service {}"),
     Action.AWAIT_WATCH: _template("wait for Prometheus and the exporters"),
     Action.ROTATE: _template("{} replaced"),
     Action.END_OVERLAP: _template("old {} revoked"),

@@ -123,6 +123,32 @@ def test_a_run_finishes_an_update_that_a_failed_container_paused(lab: Lab, servi
     assert update_state(lab, service) == "completed"
 
 
+def test_a_broken_update_of_the_endpoint_fails_the_run_and_does_not_spread(lab: Lab) -> None:
+    lab.ensure_built()
+    r1 = lab.machine("r1")
+    service = "galera-endpoint_reader"
+
+    def containers() -> set[str]:
+        command = f"docker ps -q --filter label=com.docker.swarm.service.name={service} --filter health=healthy"
+        return {container for node in NODES for container in lab.machine(node).sh(command).split()}
+
+    readers = containers()
+    # The definition's hash stays the same, so only the tasks show that the update is broken.
+    r1.sh(f"docker service update -d --entrypoint false {service}")
+    lab.book("run", "--only", "20").expect(3, f"Swarm paused the update of {service}", "2 outdated")
+    assert len(containers() & readers) == 2
+
+    # A change to the other service must not resume the paused update.
+    r1.sh("docker service update -d --label-add swarmbook.spec=other galera-endpoint_writer")
+    lab.book("run", "--only", "20").expect(3, f"Swarm paused the update of {service}")
+    assert len(containers() & readers) == 2
+
+    # The status rollback_completed must not keep a run waiting.
+    r1.sh(f"docker service update -d --rollback {service}")
+    lab.book("run", "--only", "20").expect(0)
+    assert len(containers()) == 3
+
+
 def test_roll_engines_restarts_every_engine(lab: Lab) -> None:
     lab.ensure_built()
     before = start_times(lab, "docker.service")

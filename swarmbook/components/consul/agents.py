@@ -1,6 +1,6 @@
 """Wait for Consul's agents, and test them."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from swarmbook.base.wait import wait_for
@@ -8,7 +8,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.api import ConsulApi, ConsulUnreachable
 from swarmbook.components.consul.config import STACK
 from swarmbook.components.consul.probe import node_probe
-from swarmbook.components.swarm.updates import Updates
+from swarmbook.components.swarm.rollout import wait_for_rollout
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host
 
@@ -96,22 +96,12 @@ def wait_for_agents(book: Book, servers: Mapping[str, ConsulApi]) -> None:
     )
 
 
-def wait_for_updates(book: Book, manager: str, services: Sequence[str], *, resumed: bool = False) -> None:
-    """Wait for the rolling update of the agents' services, which are given by their full names."""
-    updates = Updates(resumed=resumed)
-
-    def updated() -> tuple[bool, str]:
-        deployed = {service.name: service for service in book.engine(manager).stack_services(STACK).values()}
-        pending = updates.unfinished(deployed, services)
-        return not pending, "; ".join(f"{name}: {state}" for name, state in pending.items())
-
+def wait_for_updates(book: Book, manager: str, services: Collection[str]) -> None:
+    """Wait for the rolling update of the agents' services, which are named without the stack prefix."""
     if services:
-        wait_for(
-            "the rolling update of the Consul agents has finished",
-            updated,
-            timeout_s=book.params.wait_timeout,
-            where=manager,
-            next=f"swarmbook ssh {manager} docker service ps {services[0]}",
+        command = f"swarmbook ssh {manager} docker service ps --no-trunc {STACK}_{min(services)}"
+        wait_for_rollout(
+            book, STACK, "the rolling update of the Consul agents has finished", next=command, only=services
         )
 
 

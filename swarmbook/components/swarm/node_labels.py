@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from swarmbook.book.book import Book
+from swarmbook.components.swarm.conflicts import run_update
 from swarmbook.docker.api import Engine
 from swarmbook.model.change import Action, Change
 from swarmbook.ssh.commands import lines, sh
@@ -45,4 +46,4 @@ def apply_labels(book: Book, manager: str, changes: Iterable[Change]) -> None:
         sh("docker node update --label-add @{label} @{id} >/dev/null", label=change.label, id=ids[change.host])
         for change in changes
     )
-    book.fleet[manager].run(lines(sh("set -e"), *updates))
+    run_update(book.fleet[manager], lines(sh("set -e"), *updates))

@@ -17,6 +17,7 @@ import yaml
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import format_hosts
 from swarmbook.book.book import Book
+from swarmbook.components.swarm.conflicts import run_update
 from swarmbook.docker.api import Engine
 from swarmbook.docker.types import Service
 from swarmbook.model.change import Action, Change
@@ -28,6 +29,8 @@ from swarmbook.state.cluster import SALT_NAME, Cluster
 #: The label that holds the hash of a service's definition. A later run compares it to detect changes.
 SPEC_LABEL = "swarmbook.spec"
 CLUSTER_LABEL = "swarmbook.cluster"
+#: The container label that lists a service's published ports. A task's settings do not otherwise include them.
+_PORTS_LABEL = "swarmbook.ports"
 #: The name of Consul's stack. The name of Galera's stack is a parameter.
 CONSUL = "consul"
 #: The shell command of an idle container. A waiting shell handles SIGTERM, whereas ``sleep`` as PID 1 ignores it.
@@ -72,10 +75,33 @@ def _to_yaml(document: Mapping[str, Any]) -> str:
 
 
 def with_spec_labels(cluster: str, service: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the service with two labels added: the cluster's name, and the hash of the service's definition."""
+    """Return the service with two labels added: the cluster's name, and the hash of the service's definition.
+
+    Its containers get a label with the published ports, so that a task with other ports is recognized as outdated.
+    """
     digest = hashlib.sha256(json.dumps(service, sort_keys=True).encode()).hexdigest()[:16]
     deploy = {**service.get("deploy", {}), "labels": {SPEC_LABEL: digest, CLUSTER_LABEL: cluster}}
-    return {**service, "deploy": deploy}
+    labelled = {**service, "deploy": deploy}
+    if ports := service.get("ports"):
+        published = " ".join(f"{port['published']}:{port['target']}" for port in ports)
+        labelled["labels"] = {**service.get("labels", {}), _PORTS_LABEL: published}
+    return labelled
+
+
+def changed_part(
+    name: str, document: Mapping[str, Any], specs: Mapping[str, str], changes: Iterable[Change]
+) -> dict[str, Any]:
+    """Return the stack file with only the services that ``changes`` deploy, or whose hash differs from ``specs``.
+
+    Deploying an unchanged service would erase the status of its update, and resume that update if it is paused.
+    """
+    planned = {change.service for change in changes}
+    services = {
+        key: service
+        for key, service in document["services"].items()
+        if f"{name}_{key}" in planned or specs.get(key) != service["deploy"]["labels"][SPEC_LABEL]
+    }
+    return {**document, "services": services}
 
 
 def render_file(cluster: str, name: str, document: Mapping[str, Any]) -> str:
@@ -125,7 +151,7 @@ def deploy(
     if essentials:
         heading = f"# the essential lines of the uploaded {path}:"
         excerpts.insert(0, Excerpt(heading, _essential_lines(part or document, essentials)))
-    host.run(shown_as(command, *excerpts, has_safe_output=True))
+    run_update(host, shown_as(command, *excerpts, has_safe_output=True))
 
 
 def spec_hashes(engine: Engine, stack: str) -> dict[str, str]:

@@ -14,14 +14,9 @@ _START_TIMEOUT_S = 30.0
 
 
 class Updates:
-    """Tracks service updates that were just requested.
+    """Tracks service updates that were just requested."""
 
-    Args:
-        resumed: The updates were paused, so they may replace containers although the definitions are unchanged.
-    """
-
-    def __init__(self, *, resumed: bool = False) -> None:
-        self._resumed = resumed
+    def __init__(self) -> None:
         self._requested_at = time.monotonic()
 
     def unfinished(self, services: Mapping[str, Service], names: Iterable[str]) -> dict[str, str]:
@@ -35,8 +30,7 @@ class Updates:
     def _is_finished(self, service: Service) -> bool:
         if service.update:
             return service.update in ("completed", "rollback_completed")
-        may_start = service.replaces_containers or self._resumed
-        return not may_start or time.monotonic() - self._requested_at > _START_TIMEOUT_S
+        return not service.replaces_containers or time.monotonic() - self._requested_at > _START_TIMEOUT_S
 
 
 def stopping_services(services: Mapping[str, Service], tasks: Iterable[Task]) -> frozenset[str]:

@@ -53,6 +53,8 @@ from swarmbook.components.current_secrets import record_installed_secrets
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.conflicts import run_update
+from swarmbook.components.swarm.rollout import outdated_services, plan_update_waits
 from swarmbook.components.swarm.updates import plan_resumption, resumable_services
 from swarmbook.docker.api import Engine
 from swarmbook.images import has_verified_image
@@ -70,6 +72,15 @@ from swarmbook.state.pki import Purpose
 _CONFIG_FILE = "node.json"
 _CERTIFICATE_FILES = (PUBLIC_CA, "ca.pem", "key.pem", "cert.pem")
 _MANAGEMENT_ACL_NAME = "management"
+#: A paused update is not resumed while one of these is planned, because an agent may not work until then.
+_AGENT_REPAIRS = (
+    Action.IMAGES,
+    Action.PUT_FILES,
+    Action.LABEL,
+    Action.DEPLOY,
+    Action.RESTART_AGENT,
+    Action.AWAIT_AGENT,
+)
 
 
 def _gossip_key_fingerprint(desired: DesiredConsul) -> str:
@@ -92,6 +103,7 @@ class ConsulState:
         swarm_nodes: The names of all nodes in the swarm, including those that the run skips.
         api_server: A running server, preferably one that knows the leader; empty if none runs.
         paused: The services whose paused update can be resumed.
+        outdated: The services that still have containers with an earlier definition.
     """
 
     nodes: Mapping[str, NodeState]
@@ -108,6 +120,7 @@ class ConsulState:
     swarm_nodes: frozenset[str] = frozenset()
     api_server: str = ""
     paused: frozenset[str] = frozenset()
+    outdated: frozenset[str] = frozenset()
 
 
 class DeployConsul(Step[ConsulState, DesiredConsul]):
@@ -158,6 +171,7 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             nodes=nodes,
             specs=stack.hashes_of(services),
             paused=resumable_services(book.params, services),
+            outdated=outdated_services(book.params, engines[manager], STACK, services),
             secrets=engines[manager].secrets(),
             leader=leader,
             token_accepted=accepted,
@@ -222,7 +236,9 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
         changes += plan_revocations(_departed_nodes(wanted, seen, seen.token_fingerprints))
         if old := stack.replaced_secrets(seen.secrets, wanted.secrets):
             changes.append(Change("cluster", Action.REMOVE_SECRETS, names=old))
-        changes = changes or plan_resumption(STACK, seen.paused & wanted.document["services"].keys())
+        if not any(change.action in _AGENT_REPAIRS for change in changes):
+            changes += plan_resumption(STACK, seen.paused & wanted.document["services"].keys())
+        changes = changes or plan_update_waits(STACK, seen.outdated & wanted.document["services"].keys())
         return changes + plan_ca_replacements(wanted.rotating_cas)
 
     def apply(self, book: Book, wanted: DesiredConsul, seen: ConsulState, changes: list[Change]) -> None:
@@ -256,16 +272,17 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
                 gossip.install_key(book, api(book, api_server), wanted.gossip)
             labels = todo.take(Action.LABEL)
             if labels:
-                book.fleet[manager].run(lines(sh("set -e"), *map(_label_command, labels)))
-            deployed = [change.service for change in todo.take(Action.DEPLOY)]
-            if deployed:
+                run_update(book.fleet[manager], lines(sh("set -e"), *map(_label_command, labels)))
+            todo.take(Action.AWAIT_UPDATE)  # Every unfinished update is awaited below.
+            if deployments := todo.take(Action.DEPLOY):
                 # Only a resumed update waits for the agents. A changed definition may be what repairs them.
-                resumed = bool(seen.paused) and _has_wanted_definitions(wanted, seen)
-                if resumed:
+                if seen.paused and _has_wanted_definitions(wanted, seen):
                     wait_for_agents(book, {name: api(book, name) for name in servers})
-                stack.deploy(book, manager, STACK, wanted.document, essentials=essential_settings)
-                changed = [name for name in deployed if name.removeprefix(f"{STACK}_") in seen.specs]
-                wait_for_updates(book, manager, changed, resumed=resumed)
+                part = stack.changed_part(STACK, wanted.document, seen.specs, deployments)
+                stack.deploy(book, manager, STACK, wanted.document, part=part, essentials=essential_settings)
+                wait_for_updates(book, manager, part["services"].keys() & seen.specs.keys())
+            # Let a running update finish before any agent is restarted, or two servers could be down at once.
+            wait_for_updates(book, manager, seen.outdated - seen.paused)
             api_server = bootstrap_acl(book, api_server)
             if not seen.leader:
                 _create_tokens(book, wanted, api_server, tokens)
@@ -274,6 +291,8 @@ class DeployConsul(Step[ConsulState, DesiredConsul]):
             awaited = {change.host: change.service for change in todo.take(Action.AWAIT_AGENT)}
             book.fleet.each(lambda host: wait_for_container(book, host, awaited[host.name]), awaited)
             wait_for_agents(book, {name: api(book, name) for name in servers})
+            # An old container may still use a replaced token, secret or gossip key.
+            wait_for_updates(book, manager, seen.outdated & seen.paused)
             if seen.specs:
                 consul = api(book, api_server)
                 delete_replaced_tokens(

@@ -21,6 +21,7 @@ from swarmbook.components.galera.transfers import TransferProgress
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.standby.replaced_source import fence_replaced_source, observe_replacement
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.conflicts import run_update
 from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.replaced_source import Replacement
@@ -289,7 +290,7 @@ def _rejoin(book: Book, names: list[str], stuck: tuple[str, ...]) -> None:
             pending = [name for name in stuck if not book.fleet[name].ask(member_state_probe(book.params, name)).serves]
             for name in pending:
                 service = service_name(book.params, name)
-                manager.run(sh("docker service update --force --detach @{service} >/dev/null", service=service))
+                run_update(manager, sh("docker service update --force --detach @{service} >/dev/null", service=service))
     first_s = min(_REJOIN_GRACE_S, book.params.wait_timeout / 2)
     try:
         _wait_until_serving(book, names, first_s)

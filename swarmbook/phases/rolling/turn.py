@@ -19,6 +19,7 @@ from swarmbook.components.host.distros import OS_RELEASE, Family, family_of, rea
 from swarmbook.components.host.esp import incompatible_engines
 from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.swarm.autolock import refresh_unlock_key, unlock_manager
+from swarmbook.components.swarm.conflicts import run_update
 from swarmbook.model.change import Action
 from swarmbook.providers import provider_for
 from swarmbook.ssh.commands import sh
@@ -58,8 +59,9 @@ def restart_member(book: Book, name: str) -> None:
     service = service_name(book.params, name)
     liveness = liveness_probe(service)
     before = host.ask(liveness, quiet=True).container
-    book.fleet[available_manager(book, name)].run(
-        sh("docker service update --detach --force @{service} >/dev/null", service=service)
+    run_update(
+        book.fleet[available_manager(book, name)],
+        sh("docker service update --detach --force @{service} >/dev/null", service=service),
     )
 
     def is_synced_again() -> tuple[bool, str]:
@@ -151,12 +153,13 @@ def reactivate(book: Book, name: str) -> None:
 
 
 def _set_availability(book: Book, name: str, availability: str) -> None:
-    book.fleet[available_manager(book, name)].run(
+    run_update(
+        book.fleet[available_manager(book, name)],
         sh(
             "docker node update --availability @{word} $(docker node ls -q --filter @{filter}) >/dev/null",
             word=availability,
             filter=f"node.label=name={name}",
-        )
+        ),
     )
 
 

@@ -14,6 +14,7 @@ from swarmbook.components.galera.members import running_containers_probe
 from swarmbook.components.host.ownership import RELEASE_NODE
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.conflicts import run_update
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check
@@ -162,12 +163,13 @@ class _Removal:
         self._wait_for_raft(servers, None)
         left_gracefully = name not in self._topology.missing_machines and self._request_leave(name)
         # The swarm would restart the agent as long as the node has this label.
-        self._book.fleet[self._manager].run(
+        run_update(
+            self._book.fleet[self._manager],
             sh(
                 "id=$(docker node ls -q --filter @{filter}) || exit 1; "
                 '[ -z "$id" ] || docker node update --label-rm consul $id >/dev/null',
                 filter=f"node.label=name={name}",
-            )
+            ),
         )
         consul = api(self._book, servers[0])
         if not left_gracefully:
@@ -217,7 +219,7 @@ class _Removal:
         """Promote or demote a node, and wait until all managers are reachable."""
         id = self._topology.swarm[name].id
         command = sh("docker node promote @{id}", id=id) if verb == "promote" else sh("docker node demote @{id}", id=id)
-        self._book.fleet[self._manager].run(command)
+        run_update(self._book.fleet[self._manager], command)
         role = Role.MANAGER if verb == "promote" else Role.WORKER
 
         def role_has_changed() -> tuple[bool, str]:

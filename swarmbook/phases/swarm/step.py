@@ -14,6 +14,7 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.host.ownership import claim_node_script, record_new_swarm
 from swarmbook.components.swarm.autolock import configure_autolock
+from swarmbook.components.swarm.conflicts import run_update
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE, LocalSwarmState
 from swarmbook.components.swarm.state import LEFT_OUT_LABEL, NEW_JOIN_TOKENS, Swarm, is_excluded, is_not_ready, observe
 from swarmbook.model.change import Action, Change, Todo
@@ -149,12 +150,14 @@ class Form(Step[Swarm, Params]):
                     )
                 )
             for change in todo.take(Action.TAKE_BACK):
-                script.append(
+                # Keep this command out of the script, which may be repeated: a label can be removed only once.
+                run_update(
+                    book.fleet[leader],
                     sh(
                         "docker node update --availability active --label-rm @{mark} @{id}",
                         mark=LEFT_OUT_LABEL,
                         id=change.node_id,
-                    )
+                    ),
                 )
             for change in todo.take(Action.LABEL):
                 label = change.label
@@ -169,7 +172,7 @@ class Form(Step[Swarm, Params]):
                 hours = 24 * wanted.certificate_days
                 script.append(sh("docker swarm ca --rotate --quiet --cert-expiry @{hours}h >/dev/null", hours=hours))
             if script[1:]:
-                book.fleet[leader].run(lines(*script))
+                run_update(book.fleet[leader], lines(*script))
             todo.take(Action.AWAIT_NODE)
             for change in todo.take(Action.AUTOLOCK):
                 configure_autolock(book, leader, change.state == "on")

@@ -461,6 +461,7 @@ def test_endpoint_plans_match_their_cases(file: Path) -> None:
             observed["specs"] = desired.specs
         observed["labelled_nodes"] = frozenset(observed.get("labelled_nodes", params.nodes))
         observed["paused"] = frozenset(observed.get("paused", ()))
+        observed["outdated"] = frozenset(observed.get("outdated", ()))
         return partial(endpoint.deploy.plan, desired, endpoint_step.EndpointState(**observed))
 
     check(file, "20", prepare)

@@ -59,8 +59,3 @@ def test_a_paused_update_is_resumed_only_if_no_node_is_left_out():
     services = {"server": service("paused", None), "client": service("completed", None)}
     assert resumable_services(Params(), services) == {"server"}
     assert not resumable_services(Params(without=["sw9"]), services)
-
-
-def test_a_resumed_update_is_awaited_although_its_definition_is_unchanged():
-    services = {"server": service(None, {"TaskTemplate": NEW})}
-    assert Updates(resumed=True).unfinished(services, ["server"]).keys() == {"server"}
