@@ -21,7 +21,7 @@ from swarmbook.api.signed_approvals import claim_approvals, usable_approvals
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import current_file
-from swarmbook.base.secrets import resolve_existing
+from swarmbook.base.secrets import mask, resolve_existing
 from swarmbook.base.terminal import say
 from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.model import states
@@ -35,6 +35,7 @@ from swarmbook.model.results import NotebookJob, RunResult
 from swarmbook.model.rundir import RunFolder, approvers_files, home
 from swarmbook.params import Params
 from swarmbook.params.annotations import annotation_warning
+from swarmbook.params.lab_machines import uses_lab_machines
 from swarmbook.params.launch import LaunchOptions
 from swarmbook.params.notebook_secrets import register_notebook_secrets, secret_warnings
 from swarmbook.params.overwritten import has_parameters_cell, overwritten_parameters, overwritten_warning
@@ -54,9 +55,14 @@ from swarmbook.runner.console import Console
 from swarmbook.runner.shared import SharedRunner
 from swarmbook.state.billing import billing_notice, forget_orders
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.api.checklist import read_checklist, record_checklist
+lazy from swarmbook.diagnosis.production import summarize_gaps
 lazy from swarmbook.runner.hooks import call_hooks, resolve_hooks
 lazy from swarmbook.runner.kernel_choice import choose_kernel
 lazy from swarmbook.runner.run import run_notebooks
+
+#: Seconds that the checklist at the end of a run waits for one answer. `verify --production` uses ``wait_timeout``.
+_CHECKLIST_TIMEOUT_S = 15
 
 
 def _build_job(
@@ -154,6 +160,7 @@ class Session:
         reason: A ticket number or comment for the record.
         plan_file: The file of ``plan``. Signed approvals in the same folder are copied into the record.
         checks_only: The steps of the user's notebooks report pending changes instead of applying them.
+        production: Add the production checklist to the record, whatever the machines and the result.
         log_output: Receives the text that the cells print, line by line.
         batch: The resources of the batch to which this run belongs. The batch holds the cluster's lock, prints the
             warnings and the result, and updates the indexes and the store.
@@ -174,6 +181,7 @@ class Session:
     reason: str | None = None
     plan_file: Path | None = None
     checks_only: bool = False
+    production: bool = False
     log_output: Callable[[str], None] | None = None
     batch: SharedRunner | None = None
 
@@ -351,6 +359,7 @@ class Session:
                 continue_on_failure=self._only_verifies,
                 on_start=admit_next_run,
                 on_completed=tracker.notebook_completed,
+                before_seal=self._record_checklist,
                 log_output=self.log_output,
                 batch=self.batch,
             )
@@ -361,6 +370,27 @@ class Session:
         if self.params.runs_store and self.batch is None:
             copy_to_store(self.params, folder, console)
         return result
+
+    def _record_checklist(self, result: RunResult) -> None:
+        if self.production:
+            timeout_s = self.params.wait_timeout
+        elif result.exit_code == 0 and self._builds_real_cluster:
+            timeout_s = min(self.params.wait_timeout, _CHECKLIST_TIMEOUT_S)
+        else:
+            return
+        verifies = {PhaseId.VERIFY_SWARM, PhaseId.VERIFY_GALERA} <= set(self.numbers)
+        verified = result.exit_code == 0 if verifies else None
+        try:
+            record_checklist(self.params, result.folder, verified=verified, timeout_s=timeout_s)
+        except Exception as error:  # The record must still be sealed.
+            say(mask(f"warning: the production requirements could not be checked: {error}"), err=True)
+
+    @property
+    def _builds_real_cluster(self) -> bool:
+        """Whether this is a `run` that ends with a database on real hosts, none of which is left out."""
+        if self.command != "run" or self._standalone or self.params.without or uses_lab_machines(self.params):
+            return False
+        return any(phase_of(number).database_available for number in self.numbers)
 
     def _progress_stream(self) -> TextIO:
         if self.quiet:
@@ -395,6 +425,8 @@ class Session:
             say(result.line(self.params.cluster))
         else:
             show_findings(self.params, cluster, self.numbers, result)
+            if self._builds_real_cluster and (gaps := summarize_gaps(read_checklist(result.folder))):
+                say("\n" + "\n".join(gaps))
         if result.exit_code and not self._only_verifies:
             notice = billing_notice(cluster)
             if notice:

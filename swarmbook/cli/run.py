@@ -5,7 +5,7 @@ import json
 import sys
 import uuid
 from collections.abc import Callable
-from dataclasses import asdict, replace
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial, wraps
 from pathlib import Path
@@ -25,7 +25,6 @@ from swarmbook.cli.common import (
     example,
     exit_with,
     json_option,
-    open_book,
     require_machines,
     say,
     terminal_width,
@@ -46,8 +45,9 @@ from swarmbook.model.rundir import home
 from swarmbook.params import Params
 from swarmbook.render.changes import plan_text
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.api.checklist import checklist_json, read_checklist
 lazy from swarmbook.cli.output_path import check_output_usage, run_with_output
-lazy from swarmbook.diagnosis.production import Facts, assess, report
+lazy from swarmbook.diagnosis.production import report
 lazy from swarmbook.record.approval_file import Limits, parse_expiry
 lazy from swarmbook.record.approvals import sign_approval
 lazy from swarmbook.record.resume import read_run_to_resume
@@ -359,15 +359,14 @@ def _verify_production(params: Params, quiet: bool, as_json: bool, options: dict
     """Verify the cluster, print the unmet requirements, and return the exit code."""
     require_machines(params, "verify")
     with contextlib.redirect_stdout(sys.stderr):
-        verified = api.verify(params, quiet=quiet or as_json, **options)
+        verified = api.verify(params, quiet=quiet or as_json, production=True, **options)
     if verified.exit_code >= 128:  # the verification was interrupted by a signal
         return verified.exit_code
-    with open_book(params.model_copy(update={"backup_timeout": params.wait_timeout})) as book, book.cluster.read_only():
-        findings = assess(Facts(book, verified.ok))
-    ready = all(finding.ok for finding in findings)
-    data = {"cluster": params.cluster, "ready": ready, "requirements": [asdict(finding) for finding in findings]}
-    say(json.dumps(data, indent=2) if as_json else report(params.cluster, findings, brief=quiet))
-    return 0 if ready else 1
+    findings = read_checklist(verified.folder) if verified.folder else []
+    if not findings:  # the session has printed the reason
+        return verified.exit_code or 1
+    say(checklist_json(params.cluster, findings) if as_json else report(params.cluster, findings, brief=quiet))
+    return 0 if all(finding.ok for finding in findings) else 1
 
 
 def _removal_options(command: Callable[..., Any]) -> Callable[..., Any]:

@@ -39,6 +39,26 @@ from swarmbook.state.kit import is_exported
 _DEFAULT_POOL_MB = 128
 _MODE_REQUIREMENT = "corrections"
 _STANDBY_REQUIREMENT = "standby"
+#: The requirements that a run names first: lost data, then failures that nobody notices, then outages.
+_WORST_FIRST = (
+    "verification",
+    "repository",
+    "backup",
+    "alerts",
+    "binary-logs",
+    "schedule",
+    "archive",
+    "machines",
+    "members",
+    "managers",
+    "firewall",
+    "docker",
+    "consul",
+    "kit",
+)
+#: The requirements that a run does not name while the key's requirement is unmet, because that one must be fixed first.
+_DEPENDENTS = {"repository": ("backup", "archive", "schedule"), "binary-logs": ("archive",), "alerts": ("heartbeat",)}
+_MAX_NAMED = 4
 
 
 @dataclass(frozen=True)
@@ -63,10 +83,10 @@ class Server:
 class Facts:
     """The facts that the production requirements examine. Each fact is read when it is first needed.
 
-    ``verified`` is whether the ordinary verification passed.
+    ``verified`` is whether the ordinary verification passed; None if it did not run.
     """
 
-    def __init__(self, book: Book, verified: bool) -> None:
+    def __init__(self, book: Book, verified: bool | None) -> None:
         self.book = book
         self.params = book.params
         self.verified = verified
@@ -90,9 +110,19 @@ class Facts:
         return self.book.fleet.each(ask, self.params.members())
 
     @cached_property
+    def _repository(self) -> Contents | SwarmbookError:
+        # Keep an error too, so that an unreachable repository costs only one timeout.
+        try:
+            return contents_of(self.book, days=0) or Contents()
+        except SwarmbookError as error:
+            return error
+
+    @cached_property
     def backups(self) -> Contents:
         """This database's complete backups and archive segments."""
-        contents = contents_of(self.book, days=0) or Contents()
+        contents = self._repository
+        if isinstance(contents, SwarmbookError):
+            raise contents
         owner = owner_of(self.book)
         return Contents(
             [each for each in contents.snapshots if each.complete and each.owner == owner],
@@ -214,7 +244,8 @@ REQUIREMENTS = (
         "verification",
         "all checks of swarmbook verify pass",
         "swarmbook verify PARAMS, and correct the failed checks",
-        lambda facts: (facts.verified, "passed" if facts.verified else "failed"),
+        lambda facts: (bool(facts.verified), "passed" if facts.verified else "failed"),
+        applies=lambda facts: facts.verified is not None,
     ),
     Requirement(
         "machines",
@@ -371,3 +402,19 @@ def report(cluster: str, findings: Sequence[Finding], *, brief: bool = False) ->
         f"{each.name}\n  expected  {each.expected}\n  actual    {each.actual}\n  fix       {each.fix}" for each in unmet
     )
     return "\n\n".join([*items, summary])
+
+
+def summarize_gaps(findings: Sequence[Finding]) -> list[str]:
+    """Name the worst unmet requirements in at most five lines. The result is empty if all are met."""
+    unmet = {finding.name: finding for finding in findings if not finding.ok}
+    if not unmet:
+        return []
+    dependents = {dependent for name in unmet for dependent in _DEPENDENTS.get(name, ())}
+    names = [name for name in dict.fromkeys([*_WORST_FIRST, *unmet]) if name in unmet and name not in dependents]
+    lines = [
+        f"Production requirements: {len(unmet)} of {len(findings)} unmet. For all fixes: swarmbook verify PARAMS --production"
+    ]
+    for name in names[:_MAX_NAMED]:
+        actual = " ".join(unmet[name].actual.split())
+        lines.append(f"  {name}: required: {unmet[name].expected}; now: {actual}")
+    return lines

@@ -176,6 +176,7 @@ def run_notebooks(
     continue_on_failure: bool = False,
     on_start: Callable[[], None] = lambda: None,
     on_completed: Callable[[str], None] = lambda number: None,
+    before_seal: Callable[[RunResult], None] = lambda result: None,
     log_output: Callable[[str], None] | None = None,
     batch: SharedRunner | None = None,
 ) -> RunResult:
@@ -198,6 +199,7 @@ def run_notebooks(
             :func:`swarmbook.runner.failure.collect_failure_logs`.
         on_start: Called once the ledger has its first line.
         on_completed: Called with the number of each completed notebook, before the next one starts.
+        before_seal: Called after the last notebook, unless the run was interrupted. It may add files to the record.
         log_output: Receives the text that the cells print, line by line.
         batch: The resources of the batch to which this run belongs. The batch updates the indexes.
 
@@ -290,6 +292,8 @@ def run_notebooks(
         records = [
             replace(record, status=states.NOT_RUN) if record.status == states.PENDING else record for record in records
         ]
+        if status != states.INTERRUPTED and not stop.requested:
+            before_seal(result(status))
         ended = result(status)
         seal_run(ended, evidence, console, in_batch=batch is not None)
     return ended

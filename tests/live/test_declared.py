@@ -1,6 +1,7 @@
 """Declared accounts, automatic sizing, the production checklist and the slow-database notebook, on one lab."""
 
 import contextlib
+import json
 import shutil
 import ssl
 from collections.abc import Callable
@@ -83,6 +84,8 @@ def test_the_applications_account_can_be_used_while_its_password_is_rotated(lab)
 
 def test_the_production_checklist_lists_what_is_missing(lab: Lab) -> None:
     found = {each["name"]: each for each in lab.book("verify", "--production", "--json").expect(1).json["requirements"]}
+    assert json.loads((lab.runs[-1] / "production.json").read_text())["requirements"] == list(found.values())
+    assert "production.json" in (lab.runs[-1] / "manifest.json").read_text()
     assert not [each for each in found.values() if "could not check" in each["actual"]]
     assert all(found[name]["ok"] for name in ("verification", "docker", "sizing", "binary-logs"))
     assert all(found[name]["fix"] for name in ("machines", "members", "consul", "endpoint", "monitoring", "backup"))
