@@ -5,7 +5,7 @@ import secrets
 import threading
 import tomllib
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from importlib.resources import files
 
 from swarmbook.base.activity import doing
@@ -75,7 +75,7 @@ class Recipe:
     version: str = ""
     current_version: str = ""
     architecture: str = ""
-    may_fall_back: bool = False
+    may_fall_back: bool = field(default=False, compare=False)
 
     @property
     def hash(self) -> str:

@@ -13,7 +13,6 @@ from swarmbook.images import Recipe, has_verified_image
 from swarmbook.images.labels import CONSUL_VERSION
 from swarmbook.images.releases import STOCK_SERVER, licence_notice
 from swarmbook.params import Params
-from swarmbook.params.lab_machines import uses_lab_machines
 
 REQUIRED_IMAGES = ("consul", "galera")
 _PINS_FILE = "images.json"
@@ -21,15 +20,14 @@ _PINS_FILE = "images.json"
 _BASE_IMAGE_BY_SERIES = {"10.11": "debian:bookworm-slim"}
 
 
-def recipe_of(params: Params, name: str) -> Recipe:
-    """Return the recipe for the image in the folder ``name`` of ``swarmbook/images``."""
+def recipe_of(params: Params, name: str, *, may_fall_back: bool = False) -> Recipe:
+    """Return the recipe for the image in the folder ``name`` of ``swarmbook/images``.
+
+    ``may_fall_back`` is as in :class:`Recipe`, and matters only for a build.
+    """
     if name == "consul":
         return Recipe(
-            name,
-            params.lab_base_image,
-            params.consul_source,
-            params.consul_version,
-            may_fall_back=uses_lab_machines(params),
+            name, params.lab_base_image, params.consul_source, params.consul_version, may_fall_back=may_fall_back
         )
     base = (
         _BASE_IMAGE_BY_SERIES.get(params.mariadb_version, params.lab_base_image)

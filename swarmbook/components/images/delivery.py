@@ -20,6 +20,7 @@ from swarmbook.images.contents import image_sbom
 from swarmbook.images.pins import REQUIRED_IMAGES, current_tag, pin, pinned_tag, recipe_of, with_deployed_version
 from swarmbook.images.releases import require_release_server
 from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
+from swarmbook.params.lab_machines import uses_lab_machines
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
 from swarmbook.ssh.probe import Probe, number, word
@@ -98,7 +99,12 @@ def needs_first_build(book: Book) -> bool:
 def require_consul_release(book: Book, architecture: str) -> None:
     """Raise ``WorldError`` if ``consul_source: auto`` could not give a new cluster on real hosts its Consul."""
     recipe = recipe_of(book.params, "consul")
-    if recipe.source != "auto" or recipe.version or recipe.may_fall_back or current_tag(book.cluster.folder, "consul"):
+    if (
+        recipe.source != "auto"
+        or recipe.version
+        or current_tag(book.cluster.folder, "consul")
+        or uses_lab_machines(book.params)
+    ):
         return
     if (engine := local_engine()) is not None:
         emulated = foreign_architecture(engine.info(), architecture)
@@ -110,16 +116,22 @@ def require_consul_release(book: Book, architecture: str) -> None:
 def build_and_test(book: Book, architecture: str) -> None:
     """Build and test a cluster's first images before its nodes exist, for the given CPU architecture.
 
-    The images are not pinned.
+    Only a simulated cloud's Consul image is pinned. It may be the fallback, which later notebooks would reject.
     """
     require_consul_release(book, architecture)
     engine = ensure_engine().recording_to(book.transcript)
     emulated = foreign_architecture(engine.info(), architecture)
+    is_simulated = uses_lab_machines(book.params)
 
     def build(name: str) -> None:
-        tag, _ = ensure_image(engine, replace(recipe_of(book.params, name), architecture=emulated))
+        recipe = recipe_of(book.params, name, may_fall_back=is_simulated)
+        tag, _ = ensure_image(
+            engine, replace(with_deployed_version(book.cluster.folder, recipe, [engine]), architecture=emulated)
+        )
         if name == "consul":
             ensure_tested(engine, tag, book.params.wait_timeout)
+            if is_simulated and recipe.source == "auto":
+                pin(book.cluster.folder, {name: tag})
 
     fan_out(build, {name: name for name in REQUIRED_IMAGES})
 
@@ -149,7 +161,8 @@ def _find_or_build(book: Book, names: Iterable[str], engines: Mapping[str, Engin
     An image that the cluster already runs is not rebuilt, because the new build would not be identical. Workers are
     searched last.
     """
-    recipes = {name: recipe_of(book.params, name) for name in names}
+    is_lab = book.cluster.provider == "lab"
+    recipes = {name: recipe_of(book.params, name, may_fall_back=is_lab) for name in names}
     local_running = local_engine()
     if local_running is not None:
         local_running = local_running.recording_to(book.transcript)

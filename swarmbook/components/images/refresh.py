@@ -10,6 +10,7 @@ from swarmbook.docker.api import Engine
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import rebuild_images
 from swarmbook.images.pins import REQUIRED_IMAGES, pin, pinned_names, recipe_of, with_deployed_version
+from swarmbook.params.lab_machines import uses_lab_machines
 
 
 def images_of(book: Book) -> tuple[str, ...]:
@@ -26,8 +27,11 @@ def refresh_images(book: Book) -> dict[str, str]:
     # For a lab, also rebuild the machine image. Only machines that are created afterwards use the new image.
     names = (*images_of(book), *(("node",) if book.params.provider == "lab" else ()))
     local = ensure_engine().recording_to(book.transcript)
+    is_lab = uses_lab_machines(book.params)
     recipes = {
-        name: with_deployed_version(book.cluster.folder, recipe_of(book.params, name), _engines(book, local))
+        name: with_deployed_version(
+            book.cluster.folder, recipe_of(book.params, name, may_fall_back=is_lab), _engines(book, local)
+        )
         for name in names
     }
     architecture = architecture_to_emulate(book, local)

@@ -274,7 +274,7 @@ class LabProvider(Provider):
             # Never rebuild a pinned image that is missing here. The existing nodes supply it instead.
             return tag if has_verified_image(engine, tag) else ""
 
-        recipes = {"node": machine, **{name: recipe_of(params, name) for name in REQUIRED_IMAGES}}
+        recipes = {"node": machine, **{name: recipe_of(params, name, may_fall_back=True) for name in REQUIRED_IMAGES}}
         tags = fan_out(prepare, recipes)
         image = tags.pop("node")
         if not all(tags.values()):

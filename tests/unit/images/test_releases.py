@@ -13,6 +13,7 @@ from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -24,6 +25,7 @@ from swarmbook.images import releases
 from swarmbook.images.pins import download_notice, pin, recipe_of
 from swarmbook.images.releases import DEFAULT_VERSION, dockerfile_and_arguments, download_problem
 from swarmbook.params import Params, load_params
+from swarmbook.params.lab_machines import uses_lab_machines
 from tests.skips import require_linux, require_programs
 
 VERSION = "1.22.5"
@@ -416,9 +418,19 @@ def test_a_new_cluster_reuses_a_fallback_only_while_the_download_fails(monkeypat
     ],
 )
 def test_only_labs_and_simulated_clouds_may_fall_back(values, expected):
-    recipe = recipe_of(Params().model_copy(update=values), "consul")
-    assert recipe.may_fall_back is expected
-    assert recipe.tag == recipe_of(Params(), "consul").tag
+    assert uses_lab_machines(Params().model_copy(update=values).view("01")) is expected
+
+
+def test_a_rehearsal_keeps_its_fallback_for_the_later_notebooks(monkeypatch, tmp_path):
+    monkeypatch.setattr(delivery, "ensure_engine", MagicMock())
+    monkeypatch.setattr(delivery, "foreign_architecture", lambda *_: "")
+    monkeypatch.setattr(delivery, "ensure_tested", lambda *_: None)
+    monkeypatch.setattr(delivery, "ensure_image", lambda _, recipe: (f"{recipe.tag}-{recipe.may_fall_back}", True))
+    params = Params().model_copy(update={"provider": "softlayer", "sl_endpoint": "rehearsal"})
+    cluster = SimpleNamespace(folder=tmp_path / "new")
+    delivery.build_and_test(SimpleNamespace(params=params.view("01"), cluster=cluster, transcript=None), "amd64")
+    later = SimpleNamespace(params=params.view("04"), cluster=cluster)
+    assert delivery.image_of(later, "consul") == f"{recipe_of(params, 'consul').tag}-True"
 
 
 def test_real_hosts_get_the_release_after_failed_checks_or_nothing(monkeypatch):
