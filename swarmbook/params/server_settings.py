@@ -61,7 +61,7 @@ _MANAGED_SETTINGS = (
     (r"log_bin_trust_function_creators", "without it, creating a trigger or function evicts the writer"),
     (
         r"log_bin(_index|_compress)?|log_slave_updates|sync_binlog|max_binlog_total_size|expire_logs_days|encrypt_binlog|server_id"
-        r"|binlog_(do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|slave_connections_needed_for_purge"
+        r"|binlog_(alter_two_phase|do_db|ignore_db|checksum|space_limit|expire_logs_seconds)|slave_connections_needed_for_purge"
         r"|gtid_(domain_id|strict_mode|ignore_duplicates|pos_auto_engines)|wsrep_gtid_(mode|domain_id)|wsrep_slave_uk_checks",
         "the archive and standbys depend on it; use the parameter mariadb_binlog_days or mariadb_binlog_max_mb",
     ),

@@ -189,6 +189,16 @@ def test_a_standby_keeps_its_members_after_a_drop_that_partly_fails(servers, ser
             assert member.rows("SHOW TABLES") == [("t",)]
 
 
+def test_a_replay_of_the_writers_log_has_a_change_from_a_session_with_two_phase_logging(servers, series):
+    with running_copies(servers, series) as copies:
+        (writer,) = copies.start_cluster("source", "writer")
+        writer.rows("CREATE TABLE t (id INT PRIMARY KEY)")
+        writer.rows("INSERT INTO t VALUES (1)")
+        writer.rows("SET binlog_alter_two_phase = ON")
+        writer.rows("ALTER TABLE t ADD n INT DEFAULT 7")
+        assert_loaded(copies.replay(writer), {"t": ([], (1, 7))})
+
+
 def test_generated_sessions_give_every_copy_the_contents_of_a_standalone_server(servers, series):
     report = search_copies(
         servers,

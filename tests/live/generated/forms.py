@@ -296,7 +296,7 @@ COPY_FORMS = {
             "SET <checks>", "TRUNCATE <t:1>", "LOCK TABLES <t:1> WRITE", "/*!40000 ALTER TABLE <t:1> DISABLE KEYS */", "SET autocommit = 0",
             "<fill>", "<fill>", "/*!40000 ALTER TABLE <t:1> ENABLE KEYS */", "UNLOCK TABLES", "COMMIT", "SET autocommit = 1",
         ],
-        ["SET STATEMENT foreign_key_checks = 0 FOR TRUNCATE <t:1>", "SET STATEMENT <checks> FOR <fill>"],
+        ["SET STATEMENT foreign_key_checks = 0 FOR TRUNCATE <t:1>", "SET STATEMENT <checks> FOR INSERT INTO <t:1> <loaded_rows>"],
     ],
     "fill": [
         *["INSERT INTO <t:1> <loaded_rows>"] * 3, "INSERT IGNORE INTO <t:1> <loaded_rows>", "<replace> INTO <t:1> <fields> VALUES <row:1>, <row:1>",

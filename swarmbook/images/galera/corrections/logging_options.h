@@ -1,10 +1,11 @@
 /*
-  Undoes the two session settings with which a member would log other changes than it commits.
+  Undoes the session settings with which a member would log other changes than it commits.
 
   - With sql_log_bin = 0, the other members still log a change. This member's binary log would lack it, and the gap could not be told
     from a statement that wrote nothing. See docs/internals/decisions/backups.md.
   - With unique_checks = 0, InnoDB inserts in bulk. A statement that fails during a bulk insert also undoes the transaction's earlier
     statements, but their rows are still logged and replicated.
+  - With binlog_alter_two_phase, the writer logs the end of an ALTER TABLE outside the cluster's GTID domain, so a replay would skip it.
 */
 #pragma once
 #include "session.h"
@@ -20,6 +21,12 @@ static bool keep_unique_checks(void *variable, MYSQL_THD thd, enum enum_var_type
 {
   unsigned long long *options = (scope == SHOW_OPT_GLOBAL ? global_value : session_value)(variable, thd, NULL);
   *options &= ~OPTION_RELAXED_UNIQUE_CHECKS;
+  return false;
+}
+
+static bool keep_one_phase(void *variable, MYSQL_THD thd, enum enum_var_type scope)
+{
+  *(char *) (scope == SHOW_OPT_GLOBAL ? global_value : session_value)(variable, thd, NULL) = 0;
   return false;
 }
 

@@ -26,6 +26,7 @@ static int init(void *plugin)
   void *provider = dlopen(PROVIDER, RTLD_NOW);
   int (*create_session_keys)(void);
   if (!provider || !set_callback(VARIABLE("unique_checks"), NULL, keep_unique_checks)) return 1;
+  if (!set_callback(VARIABLE("binlog_alter_two_phase"), NULL, keep_one_phase)) return 1;
   take_streamed_flag = dlsym(provider, "take_streamed_flag");
   reset_replica_settings = dlsym(provider, "reset_replica_settings");
   note_parser_settings = dlsym(provider, "note_parser_settings");
