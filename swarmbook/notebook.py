@@ -33,9 +33,16 @@ from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_files, home
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
+from swarmbook.params.misspellings import misspelt_injections
 from swarmbook.params.names import LAB_FILE, adapt_examples
-from swarmbook.params.reading import runbook_params
-from swarmbook.params.standalone import is_standalone, runs_folder_name
+from swarmbook.params.reading import raise_for_mistakes, runbook_params
+from swarmbook.params.standalone import (
+    claim_default_name,
+    is_standalone,
+    other_runbook_of,
+    runs_folder_name,
+    shared_name_mistake,
+)
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.active_params import active_params
@@ -102,6 +109,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         path = None if headless else _running_notebook_path(namespace)
         own = _user_notebook(phase, path, injected if headless else None)
         file = _parameter_file(namespace) if interactive or (_is_nbval() and not headless) else None
+        if not interactive and not headless:
+            raise_for_mistakes(misspelt_injections(namespace.get("In", ()), own), "the parameters given to papermill")
         saved = None
         if file:
             saved = load_params(file, notebook=own.path if own else None)
@@ -186,8 +195,11 @@ def _user_notebook_params(
         # Under `papermill -f`, every value of the parameter file is a variable in the namespace.
         stored = {name: namespace[name] for name in Params.model_fields if name in namespace and name not in values}
     # A notebook that lists its own hosts must not use the default cluster's name and nodes.
-    if (stored | values).get("hosts"):
-        stored.setdefault("cluster", runs_folder_name(own))
+    if (stored | values).get("hosts") and "cluster" not in stored | values:
+        name = stored["cluster"] = runs_folder_name(own)
+        if other := other_runbook_of(name, own):
+            raise_for_mistakes([shared_name_mistake(name, other)], f"the parameters of {own.path.name}")
+        claim_default_name(name, own)
     params = runbook_params(own, stored, values)
     namespace.update(values)
     register_references(stored | values, home())

@@ -44,11 +44,12 @@ def load_target(
     *,
     values: Mapping[str, Any] | None = None,
     launch: LaunchOptions | None = None,
+    single_names: Sequence[str] = (),
 ) -> tuple[Params, NotebookSelection]:
     """Return the parameters and the selected notebooks. ``values`` and ``given`` override the parameter file.
 
     Without a parameter file, a notebook that names its cluster uses ``params/CLUSTER.yaml`` if that file exists. The
-    same rule applies in JupyterLab.
+    same rule applies in JupyterLab. ``single_names`` lists the parameters that were set by an option of their own.
     """
     if not isinstance(params, Params):
         file = None if params is None else os.fspath(params)
@@ -67,7 +68,7 @@ def load_target(
             usual = home() / "params" / f"{declared_cluster([read_user_notebook(name) for name in names])}.yaml"
             file = os.path.relpath(usual) if usual.is_file() and not renamed else None
         use_file("" if renamed else file or os.fspath(params or ""))
-        params = load_with_values(file, given=given, notebook=only, typed=values or {})
+        params = load_with_values(file, given=given, notebook=only, typed=values or {}, single_names=single_names)
         params = with_launch_options(params, only, launch or LaunchOptions())
     use_provider(params.provider)
     return params, only

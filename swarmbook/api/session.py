@@ -39,7 +39,7 @@ from swarmbook.params.lab_machines import uses_lab_machines
 from swarmbook.params.launch import LaunchOptions
 from swarmbook.params.notebook_secrets import register_notebook_secrets, secret_warnings
 from swarmbook.params.overwritten import has_parameters_cell, overwritten_parameters, overwritten_warning
-from swarmbook.params.standalone import host_names, is_standalone
+from swarmbook.params.standalone import claim_default_name, host_names, is_standalone
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values, uses_parameter
 from swarmbook.record.approval_file import SignedApproval
 from swarmbook.record.approvals import missing_approval_reason, signatures_of
@@ -325,6 +325,8 @@ class Session:
         lock = cluster.lock(self.command) if self.needs_lock and self.batch is None else contextlib.nullcontext()
         with lock, starting_run(cluster.root / "runs" / cluster.name) as admit_next_run:
             claim_approvals(self._signatures, cluster)
+            if self._standalone and self._user_notebooks and "cluster" not in self.params.model_fields_set:
+                claim_default_name(cluster.name, self._user_notebooks[self.numbers[0]])
             tracker.begin()
             folder = create_record_folder(cluster.root, cluster.name, has_store=bool(store))
             env = {

@@ -49,8 +49,7 @@ __all__ = [
     "watch_cluster_folder",
 ]
 
-#: The pattern of a reference, in pydantic's regular expression syntax. It accepts the same paths as
-#: :mod:`swarmbook.params.kinds`.
+#: The pattern of a reference, in pydantic's regular expression syntax.
 REFERENCE_PATTERN = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$"
 _EXTERNAL_REFERENCE = re.compile(r"(env|file):(.+)")
 _MIN_MASKED_LENGTH = 6

@@ -42,7 +42,7 @@ def run_notebook_batch(
 ) -> None:
     """Run a notebook for every input, print the summary, and exit. ``options`` are those of :class:`Session`."""
     notebook = read_user_notebook(reference(path))
-    inputs = _read_inputs(files, notebook)
+    inputs = _read_inputs(files, notebook, [*values.names(), *(secret.partition("=")[0] for secret in values.secrets)])
     sessions = {}
     for name, row in inputs.items():
         try:
@@ -70,7 +70,7 @@ def run_notebook_batch(
     sys.exit(max(result.exit_code for result in results))
 
 
-def _read_inputs(files: Sequence[str], notebook: UserNotebook) -> Inputs:
+def _read_inputs(files: Sequence[str], notebook: UserNotebook, given: Sequence[str]) -> Inputs:
     if not files or any(file.lower().endswith((".ipynb", ".xlsx", ".xls", ".ods")) for file in files):
         raise UsageError(
             "a batch takes one notebook, followed by CSV, YAML or JSON files",
@@ -79,7 +79,7 @@ def _read_inputs(files: Sequence[str], notebook: UserNotebook) -> Inputs:
     inputs: dict[str, dict[str, Any]] = {}
     for file in files:
         if file.lower().endswith(TABLE_SUFFIXES):
-            table = read_input_table(Path(file), notebook)
+            table = read_input_table(Path(file), notebook, given)
             inputs |= {f"{file}:{line}": row for line, row in table.rows.items()}
             for warning in table.warnings:
                 say(warning, err=True)

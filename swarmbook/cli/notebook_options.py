@@ -139,7 +139,9 @@ class NotebookOptions:
     ) -> tuple[Params, NotebookSelection]:
         """Return the parameters and notebooks for a command's argument. ``row`` is one input of a batch."""
         values = {**self._yaml_values, **(row or {}), **self._pair_values()}
-        return load_target(path, only, self.given, values=values, launch=self._launch_options())
+        launch = self._launch_options()
+        single_names = [*self._pair_values(), *launch.secrets]
+        return load_target(path, only, self.given, values=values, launch=launch, single_names=single_names)
 
     def names(self) -> list[str]:
         """List the parameters that these options set."""

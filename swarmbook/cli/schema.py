@@ -29,7 +29,8 @@ def _run_notebook(command: str, params: Params, options: Mapping[str, Any]) -> N
     given = {name: value for name, value in options.items() if name in Params.model_fields and value not in (None, ())}
     for name, value in given.items():
         if name in ("migrate_dump", "alter_file"):
-            given[name] = os.path.relpath(value, home())
+            path = os.path.relpath(value, home())
+            given[name] = f"./{path}" if path.startswith(("-", "~")) else path
         elif isinstance(value, tuple):
             given[name] = list(value)
     if "migrate_dump" in given:  # A source or stage in the parameter file belongs to another migration.

@@ -14,6 +14,8 @@ _ANNOTATED_TYPES = {
     "mapping": "dict",
 }
 _BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
+#: The result of a failed formula, such as #N/A, #REF! or #DIV/0!, also if translated, or of a column that is too narrow.
+_SPREADSHEET_ERROR = re.compile(r"#(N/[ABD]|NV|[¡¿]?[^\W\da-z][^\sa-z]+[!?]|#{2,})|Err:5\d\d")
 
 
 def accepts_empty_text(declared: DeclaredParameter | None) -> bool:
@@ -27,6 +29,8 @@ def cell_value(text: str, declared: DeclaredParameter | None, *, decimal_comma: 
     Raises:
         ValueError: The text is invalid or ambiguous. The message says what to write instead.
     """
+    if _SPREADSHEET_ERROR.fullmatch(text):
+        raise ValueError(f'correct this error in the spreadsheet, or write ="{text}" if it is the value')
     annotation = declared.annotation if declared else ""
     for choice in literal_choices(annotation):
         if text == str(choice):

@@ -3,7 +3,7 @@
 import contextlib
 import csv
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -12,12 +12,17 @@ from swarmbook.base.inputs import BadInput, Problem, read_input
 from swarmbook.base.text import format_count
 from swarmbook.model.notebooks import UserNotebook
 from swarmbook.params.csv_cells import accepts_empty_text, cell_value
+from swarmbook.params.misspellings import near_miss, normalized_name
 from swarmbook.params.papermill_values import MAX_BYTES, unreadable_values
 from swarmbook.params.user_notebooks import uses_parameter
 
 TABLE_SUFFIXES = (".csv", ".tsv", ".txt")
 _MAX_HEADER_LINE = 50
 _MAX_ROWS = 10_000
+#: The label of a row of totals. A lowercase "sum" is more likely the name of a function.
+_TOTAL_LABEL = re.compile(
+    r"(Sum|SUM|(?i:(grand |sub-?)?total[es]?|(gesamt|zwischen)?summe|gesamt(ergebnis)?|somme|suma|totaal)):?"
+)
 
 
 @dataclass
@@ -38,8 +43,8 @@ class _Header:
     names: list[str]
 
 
-def read_input_table(path: Path, notebook: UserNotebook) -> InputTable:
-    """Read a table whose columns are named after a notebook's parameters.
+def read_input_table(path: Path, notebook: UserNotebook, given: Collection[str] = ()) -> InputTable:
+    """Read a table whose columns are named after a notebook's parameters. ``given`` lists those that options set.
 
     Raises:
         ParameterError: The file is unreadable, or has a value that is invalid or ambiguous.
@@ -53,6 +58,7 @@ def read_input_table(path: Path, notebook: UserNotebook) -> InputTable:
             table.warnings.append(f"warning: {path} is not UTF-8, and was read as Windows-1252; check its accents")
         lines = text.split("\n")
         header = _find_header(lines, notebook)
+        _refuse_misspelt_columns(header, notebook.parameters.keys() - {*header.names, *given})
         for line, cells in _data_rows(lines, header):
             table.rows[line] = _row_values(line, cells, header, notebook)
             if len(table.rows) > _MAX_ROWS:
@@ -93,19 +99,22 @@ def _find_header(lines: list[str], notebook: UserNotebook) -> _Header:
     return header
 
 
+def _refuse_misspelt_columns(header: _Header, missing: Collection[str]) -> None:
+    for title, name in zip(header.titles, header.names):
+        if title and not name and (intended := near_miss(title, sorted(missing))):
+            what = f"the column {title} is not a parameter, and {intended} would keep its default"
+            raise BadInput(header.line, what, f"rename the column to {intended}, or set {intended} with -p")
+
+
 def _parameter_name(title: str, notebook: UserNotebook) -> str:
     """Return the parameter of a column, such as ``account_id`` for "Account ID"; empty if there is none."""
     if title in notebook.parameters:
         return title
     for name in notebook.parameters:
-        if title and _letters(name) == _letters(title):
+        if title and normalized_name(name) == normalized_name(title):
             return name
     # Without a parameters cell, any name in the code may be a parameter.
     return title if not notebook.parameters and title.isidentifier() and uses_parameter(notebook, title) else ""
-
-
-def _letters(name: str) -> str:
-    return re.sub(r"[\s_-]", "", name).casefold()
 
 
 def _data_rows(lines: list[str], header: _Header) -> Iterator[tuple[int, list[str]]]:
@@ -131,7 +140,7 @@ def _row_values(line: int, cells: list[str], header: _Header, notebook: UserNote
             f"remove any notes and code fences, and quote the cells that contain {header.delimiter!r}",
         )
     label = next(filter(None, cells))
-    if re.fullmatch(r"(grand |sub)?totals?:?", label, re.IGNORECASE):
+    if _TOTAL_LABEL.fullmatch(label):
         raise BadInput(line, "the row looks like a total", f'remove the row, or write ="{label}" to run it')
     values = {}
     for name, cell in zip(header.names, cells):

@@ -1,8 +1,9 @@
 r"""The validation pattern and description for each type of string parameter.
 
-No pattern admits a newline, or a character that is special to a shell, SQL, YAML or a terminal. Values are still quoted
-wherever they are used, as a second line of defence. pydantic evaluates the patterns with Rust's regular expressions, in
-which ``$`` matches only at the end of the text, and not before a final newline as in Python.
+No pattern admits a newline, or a character that is special to a terminal. Only a local path may contain the characters
+that are special to a shell, SQL or YAML. All values are quoted wherever they are used.
+pydantic evaluates the patterns with Rust's regular expressions, in which
+``$`` matches only at the end of the text, and not before a final newline as in Python.
 """
 
 import re
@@ -78,12 +79,12 @@ HostLogin = Annotated[str, string_constraints(rf"^({_LOGIN})?$", f"{_LOGIN_SYNTA
 AddressEntry = Annotated[
     str, string_constraints("^[a-z][a-z0-9-]*=[0-9.]+$", "NAME=ADDRESS, such as sw1=10.0.0.11", 50)
 ]
-#: A path on this computer. It may contain letters of any language, but no shell metacharacters.
+#: A path on this computer. It may contain any printable character, so it must be quoted in every command.
 LocalPath = Annotated[
     str,
     string_constraints(
-        r"^([\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)?$",
-        "a path of letters, digits, spaces and _ . / ~ @ % + , : = -",
+        r"^([^\p{C}\p{Zl}\p{Zp}-][^\p{C}\p{Zl}\p{Zp}]*)?$",
+        "a path of printable characters that does not start with -",
         4096,
     ),
 ]

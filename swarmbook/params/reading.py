@@ -24,12 +24,21 @@ from swarmbook.params.kinds import (
     suggest_node_name,
 )
 from swarmbook.params.launch import OPTION_KEY_PREFIX, LaunchOptions
+from swarmbook.params.misspellings import misspelt_names, unknown_names
 from swarmbook.params.overrides import OVERRIDE_OPTION, parse_overrides
 from swarmbook.params.schema import Params, phase_params
-from swarmbook.params.standalone import declared_cluster, is_provisioned, runs_folder_name, with_host_names
+from swarmbook.params.standalone import (
+    declared_cluster,
+    is_provisioned,
+    other_runbook_of,
+    runs_folder_name,
+    shared_name_mistake,
+    with_host_names,
+)
 from swarmbook.params.user_notebooks import (
     NOTEBOOK_KEY_PREFIX,
     ExtendedParams,
+    ambiguous_overrides,
     declared_parameter_errors,
     declared_parameters,
     is_default,
@@ -97,10 +106,12 @@ def load_with_values(
     notebook: NotebookSelection,
     typed: Mapping[str, Any],
     names_cluster: bool = False,
+    single_names: Collection[str] = (),
 ) -> Params:
     """Load parameters like :func:`load_params`, with the ``typed`` values of papermill's options.
 
     These values override the file, and ``given`` overrides them. For plain notebooks, they set no built-in parameter.
+    ``single_names`` lists the parameters that were set by an option of their own, and not by a file.
     """
     names = references(notebook)
     own = [read_user_notebook(name) for name in names if name not in PHASES]
@@ -120,13 +131,17 @@ def load_with_values(
     elif names_cluster and "cluster" not in values | overrides:
         what = "a destructive command requires an explicit cluster name"
         mistakes.append(Mistake(1, "cluster", what, "set the cluster name, such as cluster: lab"))
+    name_mistakes = _name_mistakes(own, values | dict(typed), overrides, single_names) if only_own else []
     if only_plain:
+        mistakes += [
+            replace(mistake, key=f"{OVERRIDE_OPTION} {mistake.key}") for mistake in ambiguous_overrides(own, overrides)
+        ]
         values = _split_plain_notebook_values(own, values, {})
         values |= {storage_key(name): value for name, value in typed.items()}
         values |= _split_plain_notebook_values(own, {}, overrides)
     else:
         values = {**values, **typed, **overrides}
-    lines |= dict.fromkeys(typed, 0)
+    lines |= dict.fromkeys([*typed, *single_names], 0)
     values = {name: _undo_yaml_coercion(name, value) for name, value in values.items()}
     if only_own:
         params, more = _validate_user_notebook_run(
@@ -134,15 +149,34 @@ def load_with_values(
         )
     else:
         params, more = _validate_all(values, names, overrides)
+    refused = {mistake.key for mistake in name_mistakes}
+    more = name_mistakes + [mistake for mistake in more if mistake.key not in refused]
     mistakes += [
         replace(mistake, key=f"{OVERRIDE_OPTION} {mistake.key}")
         if mistake.key in overrides
         else replace(mistake, line=lines.get(mistake.key, 1))
         for mistake in more
     ]
-    _raise_for_mistakes(mistakes, str(path or "the command line"))
+    raise_for_mistakes(mistakes, str(path or "the command line"))
     assert params is not None
     return params
+
+
+def _name_mistakes(
+    notebooks: Sequence[UserNotebook],
+    values: Collection[str],
+    overrides: Collection[str],
+    single_names: Collection[str],
+) -> list[Mistake]:
+    """Find the given names that would have no effect on the user's notebooks."""
+    built_in = Params.model_fields.keys() | RETIRED_PARAMETERS.keys()
+    single = {name for name in overrides if name not in built_in}
+    # For a plain notebook, papermill's options set no built-in parameter.
+    only_plain = all(notebook.is_plain for notebook in notebooks)
+    single |= {name for name in single_names if only_plain or name not in built_in}
+    from_files = [name for name in values if name not in single]
+    given = {*values, *overrides, *single_names}
+    return unknown_names(single, notebooks) + misspelt_names(from_files, notebooks, given)
 
 
 def with_launch_options(params: Params, notebooks: NotebookSelection, launch: LaunchOptions) -> Params:
@@ -241,6 +275,8 @@ def _validate_user_notebook_run(
     if built and lists_hosts and not all(notebook.is_plain for notebook in notebooks):
         fix = f"give these hosts a name of their own, such as {OVERRIDE_OPTION} cluster=web"
         return None, [Mistake(0, "hosts", f"the cluster {cluster} has its own nodes", fix)]
+    if "cluster" not in values and (other := other_runbook_of(cluster, notebooks[0])):
+        return None, [shared_name_mistake(cluster, other)]
     if hosts and not built and is_valid_built_in("hosts", hosts):
         values["hosts"] = hosts
         values.setdefault("nodes", list(dict.fromkeys(entry.partition("=")[0] for entry in hosts)))
@@ -278,7 +314,7 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
     if file is not None:
         values = {name: getattr(file, name) for name in names} | changed_in(phase, namespace)
     params, mistakes = _validate_built_in(values, values)
-    _raise_for_mistakes(mistakes, f"the parameters cell of {PHASES[phase].file}")
+    raise_for_mistakes(mistakes, f"the parameters cell of {PHASES[phase].file}")
     assert params is not None
     return params
 
@@ -308,7 +344,7 @@ def params_from_record(
         if key not in RETIRED_PARAMETERS and (key == "cluster" or not is_default(key, value))
     }
     params, mistakes = _validate_all(given, notebooks, cluster=cluster)
-    _raise_for_mistakes(mistakes, source)
+    raise_for_mistakes(mistakes, source)
     assert params is not None
     return params
 
@@ -401,7 +437,8 @@ def _is_plain_key(key: str) -> bool:
     return key.replace(".", "_").isidentifier() or key.startswith(OPTION_KEY_PREFIX)
 
 
-def _raise_for_mistakes(mistakes: list[Mistake], source: str) -> None:
+def raise_for_mistakes(mistakes: list[Mistake], source: str) -> None:
+    """Raise a :class:`ParameterError` that lists the mistakes, if there are any."""
     if not mistakes:
         return
     listing = join_truncated(

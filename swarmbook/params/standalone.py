@@ -1,17 +1,21 @@
 """Complete the parameters of a run that has no cluster."""
 
 import hashlib
+import os
 import re
 import unicodedata
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 from typing import Any
 
 lazy from anyascii import anyascii
 
 from swarmbook.base.errors import ParameterError
+from swarmbook.base.files import write_private
 from swarmbook.model.notebooks import UserNotebook
 from swarmbook.model.registry import PHASES
 from swarmbook.model.rundir import home
+from swarmbook.params.flat import Mistake
 from swarmbook.params.kinds import suggest_node_name
 from swarmbook.params.schema import Params
 from swarmbook.params.user_notebooks import RUN_SETTINGS, declared_parameters, is_default, read_user_notebook
@@ -89,6 +93,52 @@ def runs_folder_name(notebook: UserNotebook) -> str:
         # A runbook's generated secrets and host keys are stored under this name, so it must never change.
         name = suggest_node_name(stem)
     return f"{name[:23]}-notebook" if is_provisioned(name) else name
+
+
+def other_runbook_of(name: str, notebook: UserNotebook) -> str:
+    """Return the other runbook whose secrets are stored under a notebook's default name; empty if there is none.
+
+    A runbook that has been moved or deleted no longer counts, so that its successor keeps its secrets.
+    """
+    if not _is_default_name(name, notebook):
+        return ""
+    if (file := _owner_file(name)).is_file():
+        candidates = [home() / file.read_text("utf-8").removesuffix("\n")]
+    else:
+        # A folder without that file belongs to the runbook of its oldest record.
+        executed = sorted((home() / "runs" / name).glob("*/*.ipynb"))
+        candidates = [notebook.path.with_name(path.name) for path in executed]
+    for path in dict.fromkeys(filter(Path.is_file, candidates)):
+        if path.samefile(notebook.path):
+            return ""
+        other = UserNotebook(str(path))
+        if _is_default_name(name, other) and not declared_cluster([other]):
+            return os.path.relpath(path)
+    return ""
+
+
+def shared_name_mistake(name: str, other: str) -> Mistake:
+    """Describe a default name that another runbook already uses."""
+    return Mistake(
+        0,
+        "cluster",
+        f"the default name {name} belongs to {other}, whose secrets and host keys this notebook would share",
+        f'add cluster: str = "NAME" to the parameters cell, or pass -p cluster=NAME; use {name} to share them',
+    )
+
+
+def claim_default_name(name: str, notebook: UserNotebook) -> None:
+    """Record that a runbook uses its default name, so that :func:`other_runbook_of` finds it."""
+    if _is_default_name(name, notebook) and not other_runbook_of(name, notebook):
+        write_private(_owner_file(name), os.path.relpath(notebook.path, home()) + "\n")
+
+
+def _is_default_name(name: str, notebook: UserNotebook) -> bool:
+    return not notebook.is_plain and name == runs_folder_name(notebook)
+
+
+def _owner_file(name: str) -> Path:
+    return home() / "clusters" / name / "runbook"
 
 
 def _is_non_latin(character: str) -> bool:

@@ -14,7 +14,7 @@ import yaml
 from pydantic import ConfigDict, TypeAdapter, ValidationError
 
 from swarmbook.base.errors import UsageError
-from swarmbook.base.inputs import compose_yaml
+from swarmbook.base.inputs import BadInput, compose_yaml
 from swarmbook.model.notebooks import DeclaredParameter, UserNotebook, numbered_notebooks
 from swarmbook.model.registry import PHASES
 from swarmbook.params.flat import RETIRED_PARAMETERS, Mistake, yaml_value
@@ -177,12 +177,41 @@ def declared_parameter_errors(
     for name in values:
         declaration = declared[name]
         if name in texts and declaration.type is Any:
+            yield from _ambiguity(name, values[name], declaration.default)
             values[name] = parse_papermill_value(values[name], declaration.default)
         elif name in texts and not isinstance(declaration.default, str):
-            with contextlib.suppress(Exception):  # the validation below reports unparsable text
-                values[name] = yaml.safe_load(values[name])
+            try:
+                values[name] = _parse_typed_text(values[name])
+            except BadInput as error:
+                yield Mistake(0, name, error.problem.what, error.problem.fix)
+                continue
         if problem := _validation_error(declaration, values[name]):
             yield Mistake(0, name, problem, f"the notebook declares {name}: {declaration.type_name}")
+
+
+def ambiguous_overrides(notebooks: Sequence[UserNotebook], texts: Mapping[str, Any]) -> Iterator[Mistake]:
+    """Find the overrides for plain notebooks that YAML would misread, such as ``[010, 011]``."""
+    declared = {name: parameter for notebook in notebooks for name, parameter in notebook.parameters.items()}
+    for name in texts.keys() & declared.keys():
+        yield from _ambiguity(name, texts[name], declared[name].default)
+
+
+def _ambiguity(name: str, text: str, default: object) -> Iterator[Mistake]:
+    if isinstance(default, (list, tuple, dict)):
+        try:
+            _parse_typed_text(text)
+        except BadInput as error:
+            yield Mistake(0, name, error.problem.what, error.problem.fix)
+
+
+def _parse_typed_text(text: str) -> Any:
+    """Parse an override as YAML, but read an integer as decimal. Text that is not YAML is returned unchanged."""
+    with contextlib.suppress(ValueError):
+        return int(text)
+    try:
+        return yaml_value(compose_yaml(text))
+    except yaml.YAMLError:
+        return text
 
 
 def _validation_error(declared: DeclaredParameter, value: object) -> str:

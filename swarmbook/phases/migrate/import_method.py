@@ -8,6 +8,7 @@ from itertools import chain
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.base.text import shell_quoted
 from swarmbook.components.sql.schema import KINDS, definitions_of
 from swarmbook.components.sql.skipped import Skipped
 from swarmbook.components.sql.statements import Statement
@@ -129,7 +130,7 @@ def _direct_method(target: Target, file: ImportFile, reason: str) -> ImportMetho
         raise invalid_dump_error(
             file.path,
             f"{contents.outline.unsupported}, which an import runs only on a temporary server; but {reason}",
-            f"to run its statements on the cluster itself: swarmbook alter PARAMS --file {file.path}",
+            f"to run its statements on the cluster itself: swarmbook alter PARAMS --file {shell_quoted(file.path)}",
         )
     target.require_capacity(contents.size)
     rehearsal = rehearse(target, [*file.settings, *contents.outline.statements], contents.databases, file.dropped)

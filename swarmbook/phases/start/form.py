@@ -2,13 +2,14 @@
 
 import json
 import typing
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
 import yaml
 lazy import ipywidgets as w
 
+from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.inputs import read_input
 from swarmbook.base.markup import escape, tag
@@ -35,11 +36,11 @@ def _inline_yaml(value: Any) -> str:
     )
 
 
-def update_params_text(text: str, values: Mapping[str, Any]) -> str:
+def update_params_text(text: str, values: Mapping[str, Any], untouched: Collection[str] = ()) -> str:
     """Return a parameter file's text with new values, preserving comments, order and unchanged lines.
 
     ``values`` holds every parameter that differs from its default. Any other key in the file keeps its line, and is set
-    to the default.
+    to the default. The lines of the ``untouched`` parameters stay as they are.
     """
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     loader = yaml.SafeLoader("")
@@ -48,6 +49,8 @@ def update_params_text(text: str, values: Mapping[str, Any]) -> str:
     for key_node, value_node in root.value if root is not None else ():
         name = str(key_node.value)
         existing.add(name)
+        if name in untouched:
+            continue
         value_to_set = values[name] if name in values else Params.model_fields[name].default
         if loader.construct_object(value_node, deep=True) != value_to_set:
             # PyYAML's end mark for a block list includes any comments that follow it. Use the last entry's end instead.
@@ -61,7 +64,9 @@ def update_params_text(text: str, values: Mapping[str, Any]) -> str:
             )
     for start, end, new in sorted(spans, reverse=True):
         text = text[:start] + new + text[end:]
-    added = [f"{name}: {_inline_yaml(value)}\n" for name, value in values.items() if name not in existing]
+    added = [
+        f"{name}: {_inline_yaml(value)}\n" for name, value in values.items() if name not in {*existing, *untouched}
+    ]
     return text + ("" if not added or not text or text.endswith("\n") else "\n") + "".join(added)
 
 
@@ -78,6 +83,7 @@ class ParamsForm:
         self.root = root
         values = load_params(path).model_dump() if path.exists() else Params().model_dump()
         self.fields = {name: _input_widget(name, values[name]) for name in Params.model_fields}
+        self._saved = self.values()
         self.error_labels = {name: w.HTML() for name in Params.model_fields}
         self.cluster = values["cluster"]
         self.save_button = w.Button(description="Save", tooltip=str(path))
@@ -121,18 +127,35 @@ class ParamsForm:
         return self.path if cluster == self.cluster else self.path.with_name(f"{cluster}.yaml")
 
     def save_file(self) -> None:
-        """Save the file if it is valid, and make the notebooks use it."""
-        if self.validate():
-            defaults = {name: field.default for name, field in Params.model_fields.items()}
-            chosen = {
-                name: value for name, value in self.values().items() if value != defaults[name] or name == "cluster"
-            }
+        """Save the edited fields if they are valid, and make the notebooks use the file."""
+        if not self.validate():
+            return
+        entered = self.values()
+        edited = {name: value for name, value in entered.items() if value != self._saved[name]}
+        try:
             text = read_input(self.path) if self.path.exists() else ""
-            self.path = self.target_file()
-            self.cluster = chosen["cluster"]
-            write_atomic(self.path, update_params_text(text, chosen))
-            usage = set_active_params(self.root, self.path)
-            self.status.value = f"✔ saved: {escape(self.path)}; {escape(usage)}. Run all cells again to reload it."
+            in_file = load_params(self.path).model_dump(exclude_unset=True) if self.path.exists() else {}
+        except SwarmbookError as error:
+            self.status.value = f"✘ not saved: {escape(str(error))}"
+            return
+        # Without a file, the form holds the only copy of its values.
+        values = {"cluster": entered["cluster"]} | (in_file or entered) | edited
+        if mistakes := mistakes_in(values):
+            problem = f"{mistakes[0].key}: {mistakes[0].what}"
+            self.status.value = f"✘ not saved: the file has changed; {escape(problem)}. Run this cell again."
+            return
+        chosen = {
+            name: value
+            for name, value in values.items()
+            if value != Params.model_fields[name].default or name == "cluster"
+        }
+        untouched = in_file.keys() - edited.keys()
+        self.path = self.target_file()
+        self.cluster = entered["cluster"]
+        write_atomic(self.path, update_params_text(text, chosen, untouched))
+        self._saved = entered
+        usage = set_active_params(self.root, self.path)
+        self.status.value = f"✔ saved: {escape(self.path)}; {escape(usage)}. Run all cells again to reload it."
 
 
 def _input_widget(name: str, value: Any) -> Any:

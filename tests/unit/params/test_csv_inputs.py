@@ -62,6 +62,11 @@ def test_cells_follow_the_parameters_type(read):
         ("rate\n1,5", 2),
         ("final\nmaybe", 2),
         ("city,count\na,1\nTotal,1", 3),
+        ("city,count\na,1\nSum,1", 3),
+        ("city\n#N/A", 2),
+        ("other\n#REF!", 2),
+        ("city\n#DIV/0!", 2),
+        ("city,cuont\na,1", 1),
         ("tags\na", 2),
         ('city\n"a\nb', 2),
         (f"{TABLE}Exported today", 3),
@@ -114,3 +119,8 @@ def test_a_number_is_only_limited_by_an_annotation(read):
 )
 def test_a_value_that_contradicts_its_annotation_gets_a_warning(annotation, value, warns):
     assert bool(annotation_warning("name", annotation, value)) == warns
+
+
+def test_text_that_only_resembles_a_spreadsheet_error_or_a_total_is_a_value(read):
+    rows = read('city\n#FF0000\n#general\nsum\n="#N/A"').rows
+    assert [row["city"] for row in rows.values()] == ["#FF0000", "#general", "sum", "#N/A"]

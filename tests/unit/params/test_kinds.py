@@ -109,7 +109,8 @@ def check(name: str, value: str) -> None:
     if name == "alter_sql":  # SQL needs quotes, but no terminal control codes
         assert not (accepted(name, value) and set(value) & set("\x00\x1b\x9b\r\u202e"))
     elif accepted(name, value):
-        assert not _SPECIAL & set(value), f"{name} takes {value!r}"
+        if _patterns(name) != _patterns("alter_file"):  # a local path may contain any printable character
+            assert not _SPECIAL & set(value), f"{name} takes {value!r}"
         assert not value.startswith("-"), f"{name} takes an option: {value!r}"
         assert sanitize_text(value) == value and len(value.splitlines()) <= 1, f"{name} takes {value!r}"
         if name in ("mariadb_data_path", "docker_disk"):
@@ -216,3 +217,9 @@ def test_ordinary_user_names_are_accepted(name: str) -> None:
     for parameter in ("mariadb_user", "mariadb_users", "mariadb_admin", "rotate_users"):
         assert accepted(parameter, name), parameter
     assert accepted("mariadb_grants", f"ALL on app to {name}")
+
+
+@pytest.mark.parametrize("name", ["alter_file", "migrate_dump", "migrate_ca"])
+@pytest.mark.parametrize("path", ["dump (1).sql", "Bob's [old] R&D #2.sql", "(a).sql", "Screen\u202f1.sql"])
+def test_a_local_path_may_contain_any_printable_character(name: str, path: str) -> None:
+    assert accepted(name, path)

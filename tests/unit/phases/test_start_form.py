@@ -148,3 +148,17 @@ def test_an_interactive_notebook_shows_no_values_that_a_save_would_outdate(home:
     result = edit(book)
     assert result.said and not result.table.rows
     assert "shop" not in str(result._repr_mimebundle_())
+
+
+def test_saving_keeps_an_edit_that_was_made_to_the_file_meanwhile(tmp_path: Path) -> None:
+    path = tmp_path / "shop.yaml"
+    path.write_text("cluster: shop\nmariadb_port: 3307\nmariadb_user: old\n")
+    form = ParamsForm(path, tmp_path)
+    edited = "cluster: shop\nmariadb_port: 3308\ndatacenter: east\n"
+    path.write_text(edited)
+    form.fields["wait_timeout"].value = "77"
+    form.save_button.click()
+    assert path.read_text() == edited + "wait_timeout: 77\n"
+    path.write_text(edited)
+    form.save_button.click()
+    assert path.read_text() == edited
