@@ -35,6 +35,7 @@ from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
 from swarmbook.params.misspellings import misspelt_injections
 from swarmbook.params.names import LAB_FILE, adapt_examples
+from swarmbook.params.notebook_secrets import register_literal_secrets, require_maskable_secrets
 from swarmbook.params.reading import raise_for_mistakes, runbook_params
 from swarmbook.params.standalone import (
     claim_default_name,
@@ -203,6 +204,11 @@ def _user_notebook_params(
     params = runbook_params(own, stored, values)
     namespace.update(values)
     register_references(stored | values, home())
+    register_literal_secrets(stored | values)
+    if injected is None:
+        require_maskable_secrets(
+            {name: value for name, value in values.items() if value != own.parameters[name].default}
+        )
     return params, changed
 
 

@@ -9,6 +9,7 @@ from swarmbook.model.phases import PHASES, PhaseId
 from swarmbook.model.plan import Plan
 from swarmbook.model.registry import phase_of
 from swarmbook.params import Params
+from swarmbook.params.notebook_secrets import refuse_literal_secrets
 from swarmbook.params.user_notebooks import read_user_notebook
 from swarmbook.render.progress import progress_line
 from swarmbook.state.cluster import Cluster
@@ -42,6 +43,7 @@ def plan_with_progress(params: Params, numbers: Sequence[str], cluster: Cluster)
     Raises:
         SwarmbookError: An error that would also stop the run.
     """
+    refuse_literal_secrets(dict(params), "the plan")
     finished = threading.Event()
     began = time.monotonic()
 

@@ -16,13 +16,14 @@ from swarmbook.params import Params, differing, load_params, params_from_record
 from swarmbook.params.overrides import OVERRIDE_OPTION
 from swarmbook.params.standalone import describes_cluster
 from swarmbook.params.user_notebooks import read_user_notebook
+from swarmbook.record.resume import ResumableRun, read_run_to_resume
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.book.notebook_plan import build_review, shows_same_run
 lazy from swarmbook.book.pinned_files import require_pinned_files
 lazy from swarmbook.components.galera.members import monitoring_stack
 lazy from swarmbook.components.swarm.stack import saved_file
+lazy from swarmbook.params.notebook_secrets import refuse_masked_values
 lazy from swarmbook.phases.planner import notebook_hash
-lazy from swarmbook.record.resume import ResumableRun, read_run_to_resume
 lazy from swarmbook.record.trust import require_trusted_plan, require_trusted_run
 
 # Notebook 00 is in this list, but runs only when it is selected by number.
@@ -178,6 +179,7 @@ def _named_notebooks(notebooks: NotebookSelection, allowed: list[str]) -> list[s
 def run_to_resume(folder: Path, params: Params | None, named: Sequence[str]) -> tuple[Params, ResumableRun]:
     """Return the run to resume, and the parameters that are stored in its record."""
     parent = read_run_to_resume(folder)
+    refuse_masked_values(parent.parameters)
     stored = params_from_record(parent.parameters, f"the ledger of {folder}", parent.chapters, parent.cluster)
     _require_same_parameters(params, stored=stored, named=named, source="the run to resume", where=folder)
     trusted = require_trusted_run(folder, home(), parent.chapters, params.cluster if params else None)

@@ -37,7 +37,12 @@ from swarmbook.params import Params
 from swarmbook.params.annotations import annotation_warning
 from swarmbook.params.lab_machines import uses_lab_machines
 from swarmbook.params.launch import LaunchOptions
-from swarmbook.params.notebook_secrets import register_notebook_secrets, secret_warnings
+from swarmbook.params.notebook_secrets import (
+    refuse_literal_secrets,
+    register_notebook_secrets,
+    require_maskable_secrets,
+    secret_warnings,
+)
 from swarmbook.params.overwritten import has_parameters_cell, overwritten_parameters, overwritten_warning
 from swarmbook.params.standalone import claim_default_name, host_names, is_standalone
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values, uses_parameter
@@ -229,6 +234,10 @@ class Session:
     def prepare(self, cluster: Cluster) -> dict[str, NotebookJob]:
         """Check the request, and return the job for each notebook. Nothing is recorded."""
         jobs = {number: self._build_job(number, cluster) for number in self.numbers}
+        exempt_names_from_masking([cluster.name])
+        require_maskable_secrets(dict(self.params))
+        if self.plan is not None:
+            refuse_literal_secrets(self.plan.parameters, "the plan")
         if self._standalone:
             host_names(self.params)  # raises ParameterError if the list of hosts is ambiguous
         preflight(self.params, cluster, self.numbers)

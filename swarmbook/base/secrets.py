@@ -35,6 +35,7 @@ __all__ = [
     "REFERENCE_PATTERN",
     "Secret",
     "StreamMask",
+    "can_mask",
     "exempt_names",
     "gossip_key",
     "mask",
@@ -103,6 +104,11 @@ def register(value: str) -> None:
         if len(form) >= _MIN_MASKED_LENGTH:  # short values are not masked, because they could match ordinary words
             with _lock:
                 _registered_secrets.add(form)
+
+
+def can_mask(value: str) -> bool:
+    """Tell whether :func:`mask` hides a value once it is registered."""
+    return len(value) >= _MIN_MASKED_LENGTH and value not in _exempt_names
 
 
 def register_references(values: object, cwd: Path | None = None) -> None:
@@ -333,7 +339,7 @@ def resolve_existing(name: str, reference: str) -> Secret:
     """
     kind, _, rest = reference.partition(":")
     value = _read_required(name, kind, rest)
-    if len(value) < _MIN_MASKED_LENGTH or value in _exempt_names:
+    if not can_mask(value):
         raise UsageError(
             f"the secret {name} cannot be masked; nothing was run",
             where=reference,

@@ -147,6 +147,17 @@ class NotebookOptions:
         """List the parameters that these options set."""
         return [*(override.partition("=")[0] for override in self.given), *self._yaml_values, *self._pair_values()]
 
+    def command_line_values(self) -> dict[str, Any]:
+        """Return the values that :meth:`arguments` contains, which excludes those in files."""
+        values: dict[str, Any] = {}
+        for text in self.yaml_texts:
+            values |= parse_values(text, "-y")
+        values |= self._pair_values()
+        for override in self.given:
+            name, _, text = override.partition("=")
+            values[name] = parse_papermill_value(text, default=[])
+        return values
+
     def arguments(self) -> list[str]:
         """Return the arguments that pass these options to another command."""
         words: list[str] = []
@@ -221,7 +232,7 @@ def with_notebook_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def warn_about_secrets(params: Params, only: NotebookSelection) -> None:
-    """Warn about plain values that look like secrets, before a command stores them for a later run."""
+    """Print the warnings about secrets, before a command stores its values for a later run."""
     for notebook in (read_user_notebook(name) for name in references(only) if name not in PHASES):
         values = notebook_values(notebook, stored_values(params, [notebook]), params.cluster)
         for warning in secret_warnings(notebook, values):

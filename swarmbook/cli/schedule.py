@@ -15,6 +15,7 @@ from swarmbook.cli.common import example, read_params, require_machines, say
 from swarmbook.cli.notebook_options import NotebookCommand, NotebookOptions, warn_about_secrets, with_notebook_options
 from swarmbook.cli.run import signing_key_option
 from swarmbook.model.rundir import approvers_files, home
+from swarmbook.params.notebook_secrets import refuse_literal_secrets, require_maskable_secrets
 from swarmbook.render.schedule import COMMANDS, INTERVAL_MINUTES, Schedule, cron_line, systemd_units
 from swarmbook.state.ssh_config import AGENT_FROM_ENVIRONMENT
 
@@ -137,6 +138,8 @@ def _notebook_job(path: str, values: NotebookOptions, what: str, every: str | No
             where=", ".join(from_environment),
             next="save the value in a file with mode 0600 and use file:PATH, or add --env-file FILE",
         )
+    require_maskable_secrets(dict(params))
+    refuse_literal_secrets(values.command_line_values(), "the job's command line")
     warn_about_secrets(params, only)
     return Schedule(
         cluster=params.cluster,

@@ -107,7 +107,7 @@ def test_values_and_secrets_survive_a_plan_and_a_resume_and_no_secret_is_recorde
     assert swarmbook.history().integrity.tolist() == ["verified", "ALTERED"]
 
 
-def test_a_tagged_error_continues_a_data_file_is_not_masked_and_a_plain_token_is_named():
+def test_a_tagged_error_continues_a_data_file_is_not_masked_and_a_reference_as_text_is_named():
     Path("sales.csv").write_text("north,1200")
     write(
         "source = api_token = ''",
@@ -115,7 +115,7 @@ def test_a_tagged_error_continues_a_data_file_is_not_masked_and_a_plain_token_is
         "print(Path('sales.csv').read_text())",
         "%nope",
     )
-    out, err = cli(f"run job.ipynb -p source={Path('sales.csv').absolute().as_uri()} -p api_token=abc --json", 3)
+    out, err = cli(f"run job.ipynb -p source={Path('sales.csv').absolute().as_uri()} -p api_token=env:TOKEN --json", 3)
     steps = json.loads(out)["chapters"][0]["steps"]
     assert [step["status"] for step in steps] == ["completed", "failed", "completed", "failed"]
     assert "--secret api_token=" in err.splitlines()[0]
@@ -235,3 +235,22 @@ def test_a_secret_that_begins_like_the_notebooks_name_does_not_corrupt_the_recor
     Path("job.ipynb").rename("monthly_sales_report.ipynb")
     cli("run monthly_sales_report.ipynb --secret token=env:TOKEN")
     assert list(swarmbook.history().integrity) == ["verified"]
+
+
+def test_a_recognized_secret_reaches_the_notebook_but_not_the_record():
+    write("db_password = ''\nurl = ''", "Path('seen').write_text(db_password + url)\nprint(db_password, url)", "1 / 0")
+    values = "-p db_password=Tulip-8841 -p url=mysql://app:Rose%2F7730@db/app"
+    cli(f"run job.ipynb {values}", 3)
+    assert Path("seen").read_text() == "Tulip-8841mysql://app:Rose%2F7730@db/app"
+    (run,) = verified_runs()
+    recorded = b"".join(path.read_bytes() for path in run.rglob("*") if path.is_file())
+    assert b"Tulip-8841" not in recorded and b"Rose%2F7730" not in recorded and b"mysql://app:" in recorded
+    for command in (
+        f"run --resume {run}",
+        f"plan job.ipynb {values} --out plan.json",
+        f"schedule job.ipynb {values} --cron",
+        "run job.ipynb -p db_password=abc",
+        "run job.ipynb -p db_password 88417730",
+    ):
+        assert "--secret db_password=" in cli(command, 2)[1]
+    assert verified_runs() == [run] and not Path("plan.json").exists()
