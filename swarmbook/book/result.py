@@ -60,7 +60,8 @@ class StepResult:
         if self.stopped:
             return "Stopped by the error below. Completed changes are kept, and the next run does not repeat them."
         if not self.changes:
-            if (self.said or self.traces) and not self.table.rows:
+            # A step without hosts, such as the parameter form, has nothing to check.
+            if (self.said or self.traces) and self.hosts and not self.table.rows:
                 return "Nothing was checked."
             if self.said:
                 return self.said

@@ -16,6 +16,7 @@ from swarmbook.base.files import read_when_saved
 from swarmbook.base.text import truncate
 from swarmbook.model import states
 from swarmbook.model.notebooks import UserNotebook, added_cells, code_excerpt
+from swarmbook.model.registry import CUSTOM_CELL_TITLE
 from swarmbook.model.results import LEFT_OUT_PREFIX, SentRequest, StepRecord
 from swarmbook.model.step_output import check_warning, output_warning, read_outputs, uncalled_warning
 from swarmbook.params.notebook_secrets import source_warning
@@ -25,6 +26,7 @@ PARAMETER_TAGS = ("parameters", "injected-parameters")
 #: The cell metadata key that stores the warnings from the analysis of a user's cell.
 _CAVEATS_KEY = "swarmbook"
 #: The cell metadata key that stores a cell's position before the parameters were injected.
+_ADDED_KEY = "swarmbook_added"
 _POSITION_KEY = "swarmbook_cell"
 #: The cell metadata key that stores the warning about an exception inside a widget.
 _WIDGET_ERROR_KEY = "swarmbook_widget_error"
@@ -134,6 +136,7 @@ def mark_added_cells(cells: Sequence[Any], path: Path, *, checks_only: bool) -> 
         if match is not None:
             added.remove(match)
             cell.metadata[_POSITION_KEY] = match.number
+            cell.metadata[_ADDED_KEY] = True
             if not checks_only:
                 mark_unknown_effects(cell)
 
@@ -202,7 +205,8 @@ def step_titles(nb: Any) -> list[str | None]:
 
     Headings above the ``parameters`` cell are ignored, and the cell that calls ``open_book`` is not a step. A later
     code cell without a heading gets a numbered heading, such as ``Code cell 2``. A cell that :func:`mark_caveats` has
-    marked is always a step.
+    marked is always a step. A user's cell in a built-in notebook is named as such, because the heading above it may
+    describe other work.
     """
     tags = [cell.metadata.get("tags", []) for cell in nb.cells]
     start = max((i for i, cell_tags in enumerate(tags) if set(cell_tags) & set(PARAMETER_TAGS)), default=-1)
@@ -219,7 +223,10 @@ def step_titles(nb: Any) -> list[str | None]:
             is_step = re.search(r"\bbook\b", cell.source.partition("open_book(")[2])
         is_step = is_step and index > start and (title or opened)
         untitled = f"Code cell {1 + sum(map(bool, titles))}"
-        titles.append((title or untitled) if is_step or has_caveats(cell) else None)
+        name = title or untitled
+        if title and cell.metadata.get(_ADDED_KEY):
+            name = f'{CUSTOM_CELL_TITLE} under "{title}"'
+        titles.append(name if is_step or has_caveats(cell) else None)
     return titles
 
 

@@ -24,8 +24,6 @@ from swarmbook.model.registry import Kind, phase_numbers
 _POLL_S = 1.0
 #: The poll interval for a kernel that has closed its pipe and is about to exit.
 _FAST_POLL_S = 0.01
-#: Older zombies are reaped, so that a long batch does not reach the limit on processes.
-_MAX_ZOMBIES = 256
 
 
 def serve(preload: bool = True) -> None:
@@ -65,7 +63,7 @@ def _send_message(**message: int) -> None:
 def _exit_code(pid: int) -> int | None:
     """Return a kernel's exit code as ``subprocess`` would, or None while it runs.
 
-    The kernel stays a zombie, so that its PID is not reused while the runner may signal it.
+    The kernel stays a zombie until the runner releases it, so that its PID is not reused while the runner may signal it.
     """
     if sys.platform != "linux":
         raise NotImplementedError("kernels are forked only on Linux")
@@ -79,7 +77,8 @@ def _serve_until_forked(preload: bool) -> dict[str, Any]:
     """Serve requests. In each forked child, return the request that created it."""
     # Maps each kernel's PID to the read end of its pipe, or to -1 once the kernel has closed the pipe.
     kernels: dict[int, int] = {}
-    zombies: list[int] = []
+    zombies: set[int] = set()
+    released: set[int] = set()
     partial_line = b""
     while True:
         open_pipes = [pipe for pipe in kernels.values() if pipe >= 0]
@@ -94,9 +93,11 @@ def _serve_until_forked(preload: bool) -> dict[str, Any]:
                 if kernels.pop(pid) >= 0:
                     os.close(pipe)
                 _send_message(pid=pid, code=code)
-                zombies.append(pid)
-        while len(zombies) > _MAX_ZOMBIES:
-            os.waitpid(zombies.pop(0), 0)
+                zombies.add(pid)
+        for pid in zombies & released:
+            os.waitpid(pid, 0)
+            zombies.remove(pid)
+            released.remove(pid)
         if 0 not in ready:
             continue
         read = os.read(0, 1 << 16)
@@ -105,6 +106,10 @@ def _serve_until_forked(preload: bool) -> dict[str, Any]:
         *lines, partial_line = (partial_line + read).split(b"\n")
         for line in lines:
             request = json.loads(line)
+            if "release" in request:
+                # The PID may be unknown, if an earlier server forked the kernel.
+                released |= {request["release"]} & {*kernels, *zombies}
+                continue
             read_end, write_end = os.pipe()
             pid = os.fork()
             if pid == 0:

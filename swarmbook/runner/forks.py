@@ -67,6 +67,13 @@ class ForkServer:
             self._process.stdin.flush()
             return ForkedProcess(self, self._request_count)
 
+    def release(self, pid: int) -> None:
+        """Let the server reap a kernel once it has exited. The PID must not be signalled afterwards."""
+        with self._lock, contextlib.suppress(OSError, ValueError):  # a server that has exited has no zombies
+            if self._process is not None and self._process.stdin is not None:
+                self._process.stdin.write(json.dumps({"release": pid}).encode() + b"\n")
+                self._process.stdin.flush()
+
     def start(self) -> None:
         """Start the server, which imports its modules in the background."""
         self._stop_process()

@@ -23,6 +23,7 @@ from swarmbook.record.draft import DraftRecorder
 from swarmbook.record.evidence import RunRecorder
 from swarmbook.record.kernel_probe import KernelProbe
 from swarmbook.record.notebooks import (
+    mark_added_cells,
     mark_caveats,
     mark_requests,
     mark_unknown_effects,
@@ -83,6 +84,8 @@ class InteractiveRecord:
         self._chapter = chapter
         self._interactive = interactive
         nb = read_notebook(chapter.path)
+        if chapter.own is None:
+            mark_added_cells(nb.cells, chapter.path, checks_only=False)
         #: The title and code of each step that has not run yet.
         self._remaining_steps = [
             (title, cell.source.strip()) for cell, title in zip(nb.cells, step_titles(nb)) if title

@@ -236,6 +236,9 @@ class Kernel:
                 self.kc.stop_channels()
             with contextlib.suppress(Exception):
                 await self.km.cleanup_resources()
+            if self._pgid and isinstance(self.km.provisioner, ForkProvisioner):
+                self.km.provisioner.server.release(self._pgid)
+                self._pgid = None
             shutil.rmtree(self.folder, ignore_errors=True)
 
 

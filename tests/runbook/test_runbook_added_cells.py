@@ -233,3 +233,9 @@ def test_a_command_that_only_reads_is_neither_counted_nor_left_out():
         record = last_record()
         assert [(step.warning, step.requests, step.unknown_effects) for step in record.steps] == [("", (), False)]
         assert [(sent.text, sent.read_only) for sent in record.commands] == [("echo read", True)]
+
+
+def test_an_added_cell_is_not_reported_as_the_step_of_the_heading_above_it():
+    add_cells(run_call("a"))
+    cli("run params/shop.yaml --only 08")
+    assert last_record().steps[-1].heading == 'Custom cell under "Lose a node"'

@@ -254,3 +254,11 @@ def test_a_recognized_secret_reaches_the_notebook_but_not_the_record():
     ):
         assert "--secret db_password=" in cli(command, 2)[1]
     assert verified_runs() == [run] and not Path("plan.json").exists()
+
+
+def test_a_batch_does_not_collect_zombie_processes():
+    count = "sum(child.status() == 'zombie' for child in psutil.Process().parent().children())"
+    write("row = 0", f"import psutil\nPath('zombies').write_text(str({count}))")
+    Path("inputs.csv").write_text("row\n1\n2\n3\n4\n")
+    cli("batch job.ipynb inputs.csv --jobs 1")
+    assert int(Path("zombies").read_text()) <= 1  # the previous kernel may have just exited

@@ -296,12 +296,12 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
         skews = [
             (abs(offset), facts.clock_offset[1] + all_facts[name].clock_offset[1]) for name, offset in ahead.items()
         ]
-        peer_skew = _describe_skew(max(skews, default=(0, 0)))
+        peer_skew = _describe_skew(max(skews, key=sum, default=(0, 0)), _MAX_SKEW_S)
     if skewed_from_here:
         direction = "ahead of" if facts.clock_offset[0] > 0 else "behind"
         local_skew = f"{abs(facts.clock_offset[0]):.0f} s {direction} this computer"
     else:
-        local_skew = _describe_skew(facts.clock_offset)
+        local_skew = _describe_skew(facts.clock_offset, _MAX_LOCAL_SKEW_S)
     return [
         *(forwarded if node.tunnel else []),
         Check(node.name, "hostname", wanted="-", seen=facts.hostname.split(".")[0], ok=True),
@@ -361,13 +361,16 @@ def _peer_checks(node: Node, nodes: Sequence[Node], all_facts: Mapping[str, Node
     ]
 
 
-def _describe_skew(clock: tuple[float, float]) -> str:
-    """Return the largest difference between the clocks, in whole seconds.
+def _describe_skew(clock: tuple[float, float], limit_s: float) -> str:
+    """Describe a difference between clocks that passed the check, in whole seconds.
 
     More precision is pointless, because reading a clock over SSH takes a variable amount of time.
     """
     offset, uncertainty = clock
-    return f"at most {math.ceil(abs(offset) + uncertainty) or 1} s apart"
+    largest = math.ceil(abs(offset) + uncertainty) or 1
+    if largest > limit_s:
+        return f"no difference above {limit_s:g} s detected; the reading is accurate to {math.ceil(uncertainty) or 1} s"
+    return f"at most {largest} s apart"
 
 
 def _addresses_of(name: str, nodes: Sequence[Node], all_facts: Mapping[str, NodeFacts]) -> set[str]:

@@ -146,7 +146,7 @@ def test_an_interactive_notebook_shows_no_values_that_a_save_would_outdate(home:
     book = Book("00", Params(cluster="shop"), cluster=Cluster("shop"))
     book.interactive = True
     result = edit(book)
-    assert result.said and not result.table.rows
+    assert result.summary() == result.said and not result.table.rows
     assert "shop" not in str(result._repr_mimebundle_())
 
 

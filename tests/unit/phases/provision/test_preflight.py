@@ -406,3 +406,11 @@ def test_clocks_that_agree_with_each_other_are_also_compared_with_this_computer(
         ("s2", "clock, compared with this computer"),
     }
     assert "900" in failed[0].seen and "behind" in failed[0].seen and failed[0].code is Code.CLOCKS_DIFFER
+
+
+def test_a_clock_check_that_passes_shows_no_difference_above_its_limit() -> None:
+    slow = {name: replace(facts, clock_offset=(0.0, 2.5)) for name, facts in FACTS.items()}
+    checks = [check for check in preflight_checks(PARAMS.view("01"), NODES, slow, LINKS) if check.name == "clock"]
+    assert {(check.ok, check.seen) for check in checks} == {
+        (True, "no difference above 2 s detected; the reading is accurate to 5 s")
+    }
