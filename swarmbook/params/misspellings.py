@@ -47,6 +47,8 @@ def unknown_names(names: Iterable[str], notebooks: Sequence[UserNotebook]) -> li
             continue
         close = near_miss(name, candidates) or next(iter(difflib.get_close_matches(name, candidates, n=1)), "")
         fix = f"did you mean {close}?" if close else "remove it, or declare it in the notebook's parameters cell"
+        if name in Params.model_fields:
+            fix = f"to set swarmbook's own parameter, write -p {name}=VALUE"
         mistakes.append(Mistake(0, name, f"no such parameter in {files}", fix))
     return mistakes
 

@@ -136,9 +136,24 @@ def mark_added_cells(cells: Sequence[Any], path: Path, *, checks_only: bool) -> 
         if match is not None:
             added.remove(match)
             cell.metadata[_POSITION_KEY] = match.number
-            cell.metadata[_ADDED_KEY] = True
             if not checks_only:
                 mark_unknown_effects(cell)
+    for section in _code_by_heading(cells):
+        custom = [cell for cell in section if _POSITION_KEY in cell.metadata]
+        # A heading with only custom cells describes those cells.
+        if len(custom) < len(section):
+            for cell in custom:
+                cell.metadata[_ADDED_KEY] = True
+
+
+def _code_by_heading(cells: Sequence[Any]) -> list[list[Any]]:
+    sections: list[list[Any]] = [[]]
+    for cell in cells:
+        if cell.cell_type == "markdown" and _step_heading(cell.source):
+            sections.append([])
+        elif cell.cell_type == "code" and cell.source.strip():
+            sections[-1].append(cell)
+    return sections[1:]
 
 
 def mark_requests(cell: Any, requests: Sequence[SentRequest]) -> None:
@@ -205,8 +220,7 @@ def step_titles(nb: Any) -> list[str | None]:
 
     Headings above the ``parameters`` cell are ignored, and the cell that calls ``open_book`` is not a step. A later
     code cell without a heading gets a numbered heading, such as ``Code cell 2``. A cell that :func:`mark_caveats` has
-    marked is always a step. A user's cell in a built-in notebook is named as such, because the heading above it may
-    describe other work.
+    marked is always a step. A user's cell under the heading of built-in cells is named as a custom cell.
     """
     tags = [cell.metadata.get("tags", []) for cell in nb.cells]
     start = max((i for i, cell_tags in enumerate(tags) if set(cell_tags) & set(PARAMETER_TAGS)), default=-1)

@@ -73,12 +73,12 @@ def test_an_assignment_inside_a_magic_is_found(home, source, is_overwritten):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("first_cell", "name", "unused"), [("@region = 'north'", "rgion", {"rgion": "south"}), ("size = 1", "region", {})]
+    ("first_cell", "name", "unused"), [("@region = 'north'", "colour", {"colour": "south"}), ("size = 1", "region", {})]
 )
-def test_the_record_warns_about_a_misspelt_name_and_a_missing_tag(home, monkeypatch, first_cell, name, unused):
+def test_the_record_warns_about_an_unused_name_and_a_missing_tag(home, monkeypatch, first_cell, name, unused):
     monkeypatch.chdir(home)
     write_notebook(home, [first_cell, "print(region)"])
-    assert CliRunner().invoke(main, ["run", "job.ipynb", "-p", name, "south"]).exit_code == 0
+    assert CliRunner().invoke(main, ["run", "job.ipynb", "-y", f"{name}: south"]).exit_code == 0
     (folder,) = home.glob("runs/job/2*")
     record = read_record(folder)
     assert record.unused_parameters == unused and (name in record.parameters) != bool(unused)

@@ -97,6 +97,7 @@ def under_swarmbook(arguments):
     [("-y", "items: &a {z: 1, true: 2, ~: 3}\ntext: {<<: *a, b: 2}"), ("-r", "flag", "-p"), ("-p", "number", "nan")]
 )
 def test_generated_options_give_papermills_values_directly_and_through_a_plan(options):
+    write("print(cluster, confirm, hosts, runs_store, model_x, _x, copy, größe)")
     arguments = []
     for number, option in enumerate(options):
         if option[0] == "-f":
