@@ -17,7 +17,7 @@ from swarmbook.api.planning import needs_approval, plan_with_progress
 from swarmbook.api.preflight import preflight
 from swarmbook.api.reporting import cluster_note, copy_to_store, log_collector, show_findings
 from swarmbook.api.results import Run
-from swarmbook.api.signed_approvals import claim_approvals, usable_approvals
+from swarmbook.api.signed_approvals import claim_approvals, usable_approvals, use_up_approvals
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.hints import current_file
@@ -375,6 +375,7 @@ class Session:
                 batch=self.batch,
             )
             if result.exit_code == 0:
+                use_up_approvals(self._signatures, cluster)
                 cluster.record_irreplaceable_files()
                 if any(phase_of(number).database_available for number in self.numbers):
                     forget_orders(cluster)

@@ -29,7 +29,9 @@ def usable_approvals(approvals: Sequence[SignedApproval], params: Params, cluste
 
 
 def claim_approvals(approvals: Sequence[SignedApproval], cluster: Cluster) -> None:
-    """Mark the approvals as used. Call this just before the run, because a prompt can take any time.
+    """Check the approvals again, and mark those that any run uses up.
+
+    Call this under the cluster's lock and just before the run, because a prompt can take any time.
 
     Raises:
         UsageError: An approval has expired, or another process has used it meanwhile.
@@ -37,9 +39,22 @@ def claim_approvals(approvals: Sequence[SignedApproval], cluster: Cluster) -> No
     for approval in approvals:
         if problem := _problem(approval.limits, uses={}):
             raise _refusal(approval, problem)
+    journal = Journal(cluster.root, cluster.name)
     for approval in approvals:
-        if approval.limits.once and not Journal(cluster.root, cluster.name).claim_approval(approval.limits.once):
+        limits = approval.limits
+        if limits.retry:
+            is_used = limits.once in journal.claimed_approvals()
+        else:
+            is_used = bool(limits.once) and not journal.claim_approval(limits.once)
+        if is_used:
             raise _refusal(approval, "another run on this computer has just used it")
+
+
+def use_up_approvals(approvals: Sequence[SignedApproval], cluster: Cluster) -> None:
+    """Mark the approvals for one successful run as used. Call this before the cluster's lock is released."""
+    for approval in approvals:
+        if approval.limits.retry:
+            Journal(cluster.root, cluster.name).claim_approval(approval.limits.once)
 
 
 def _known_uses(params: Params, cluster: Cluster) -> dict[str, str]:
@@ -52,9 +67,11 @@ def _known_uses(params: Params, cluster: Cluster) -> dict[str, str]:
                 "the approval is for one run, and the store could not be checked for an earlier use; nothing was run",
                 where=params.runs_store,
                 seen=str(reason),
-                next="repeat the command when the store is reachable",
+                next="repeat the command when the store is reachable, or have the plan approved with --repeat",
             ) from None
-        uses |= {Limits.of(content).once: f"{run} in the store" for run, content in stored}
+        for run, content, summary in stored:
+            if (limits := Limits.of(content)).is_used_by(summary):
+                uses[limits.once] = f"{run} in the store"
     return uses | first_uses(cluster.root / "runs" / cluster.name)
 
 

@@ -154,7 +154,7 @@ approval-missing:
 approval-spent:
   title: The approval has expired or was already used
   codes: [approval-spent]
-  means: The approver limited the approval with `--once` or `--expires`. A failed run also counts as a use.
+  means: One successful run uses an approval up, unless the approver gave `--repeat`. With `--once`, a failed run does too. `--expires` limits the time.
   fix: |
     Check the earlier runs with `swarmbook history`. To run the plan again, have the approver repeat `swarmbook approve plan.json --signing-key KEY`.
   test: tests/runbook/test_runbook_approvals.py::test_an_approval_for_one_run_is_refused_the_second_time

@@ -277,7 +277,8 @@ def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--source", is_flag=True, help="Show all code, instead of the changes since the last approved run.")
-@click.option("--once", is_flag=True, help="Approve only one run.")
+@click.option("--once", is_flag=True, help="Approve only one run, even if it fails.  [default: one successful run]")
+@click.option("--repeat", is_flag=True, help="Approve any number of runs.")
 @click.option(
     "--expires",
     metavar="TIME",
@@ -285,7 +286,14 @@ def _sign_plan_file(file: Path, cluster: Cluster, key: str | None) -> None:
 )
 @json_option
 def approve(
-    file: Path, signing_key: str | None, yes: bool, source: bool, once: bool, expires: str | None, as_json: bool
+    file: Path,
+    signing_key: str | None,
+    yes: bool,
+    source: bool,
+    once: bool,
+    repeat: bool,
+    expires: str | None,
+    as_json: bool,
 ) -> None:
     """Review a plan, and sign it with your own key.
 
@@ -293,8 +301,11 @@ def approve(
     no access to the cluster. `swarmbook run --plan PLAN` copies the signature into the run record, where `swarmbook
     audit` checks it.
     """
+    if once and repeat:
+        raise UsageError("--once and --repeat contradict each other", next="remove one of the two options")
     limits = Limits(
-        once=uuid.uuid4().hex if once else "",
+        once="" if repeat else uuid.uuid4().hex,
+        retry=not (once or repeat),
         expires=None if expires is None else parse_expiry(expires, datetime.now(UTC)),
     )
     made = read_plan(file)

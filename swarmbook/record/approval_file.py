@@ -26,6 +26,7 @@ class Limits:
 
     Args:
         once: A random ID if the approval is for one run. It tells repeated approvals of the same plan apart.
+        retry: A run that does not succeed leaves the approval valid.
         expires: The latest time at which a run may start.
         signed: The time of signing, by the approver's clock. It limits nothing, but is signed with the limits.
     """
@@ -33,14 +34,17 @@ class Limits:
     once: str = ""
     expires: datetime | None = None
     signed: datetime | None = None
+    retry: bool = False
 
     def encode(self) -> bytes:
         """Return the first line of the approval's file; empty if there is nothing to state."""
         if self == Limits():
             return b""
-        data = {"once": self.once, "expires": self.expires.isoformat() if self.expires else None}
+        data: dict[str, object] = {"once": self.once, "expires": self.expires.isoformat() if self.expires else None}
         if self.signed:
             data["signed"] = self.signed.isoformat()
+        if self.retry:
+            data["retry"] = True
         return json.dumps(data).encode() + b"\n"
 
     @classmethod
@@ -49,13 +53,28 @@ class Limits:
         try:
             data = json.loads(content.partition(b"\n")[0])
             once = bytes.fromhex(data["once"]).hex()
-            return cls(once, expires=_parse_time(data["expires"]), signed=_parse_time(data.get("signed")))
+            return cls(
+                once,
+                expires=_parse_time(data["expires"]),
+                signed=_parse_time(data.get("signed")),
+                retry="retry" in data,
+            )
         except ValueError, LookupError, TypeError, OverflowError, RecursionError:
             return cls()
 
+    def is_used_by(self, summary: bytes) -> bool:
+        """Tell whether a run has used the approval up. ``summary`` is its ``summary.json``; empty if that is missing."""
+        try:
+            may_have_succeeded = json.loads(summary)["exit_code"] == 0
+        except ValueError, LookupError, TypeError:
+            may_have_succeeded = True
+        return bool(self.once) and (may_have_succeeded or not self.retry)
+
     def describe(self) -> list[str]:
         """Return a phrase for each limit."""
-        phrases = ["for one run"] if self.once else []
+        phrases = []
+        if self.once:
+            phrases.append("for one successful run" if self.retry else "for one run")
         if self.expires:
             phrases.append(f"until {self.expires:%Y-%m-%d %H:%M:%S} UTC")
         return phrases

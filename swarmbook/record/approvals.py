@@ -17,7 +17,7 @@ from swarmbook.record.approval_file import APPROVAL_NAMESPACE, Limits, SignedApp
 from swarmbook.record.manifest import is_viewer_file, without_viewer_files
 from swarmbook.record.mismatch import EXIT_UNREADABLE, AuditMismatch
 from swarmbook.record.policy import Policy
-from swarmbook.record.runs import list_run_folders
+from swarmbook.record.runs import list_run_folders, run_order
 from swarmbook.record.signing import (
     CLUSTER_PRINCIPAL_PREFIX,
     BadSignature,
@@ -133,13 +133,15 @@ def recorded_approvals(folder: Path) -> list[Path]:
 
 
 def first_uses(parent: Path) -> dict[str, str]:
-    """Map the ID of each approval for one run to the first run in a cluster's runs directory that used it."""
+    """Map the ID of each approval for one run to the first run in a cluster's runs directory that used it up."""
     uses: dict[str, str] = {}
     for run in list_run_folders(parent):
         for path in recorded_approvals(run):
             with contextlib.suppress(OSError):  # the audit of that run reports the file
-                if approval_id := Limits.of(path.read_bytes()).once:
-                    uses.setdefault(approval_id, run.name)
+                limits = Limits.of(path.read_bytes())
+                summary = run / "summary.json"
+                if limits.is_used_by(summary.read_bytes() if summary.is_file() else b""):
+                    uses.setdefault(limits.once, run.name)
     return uses
 
 
@@ -198,7 +200,9 @@ def _audit_limits(limits: Limits, record: Record, began: datetime, policy: Polic
         problem = "the run started later"
     elif limits.once:
         uses = first_uses(record.folder.resolve().parent) if policy.first_uses is None else policy.first_uses
-        if uses.get(limits.once, record.run) != record.run:
+        # Failed runs may precede the run that used the approval up.
+        first = uses.get(limits.once, record.run)
+        if first != record.run and not (limits.retry and run_order(record.run) < run_order(first)):
             problem = f"{uses[limits.once]} had already used the approval"
     if problem:
         raise AuditMismatch(

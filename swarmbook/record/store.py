@@ -75,14 +75,14 @@ def latest_stored_runs(parent: Path, address: str) -> list[dict[str, str]]:
         return []
 
 
-def stored_approvals(address: str, cluster: str, limit_s: float) -> list[tuple[str, bytes]]:
-    """Return the run ID and content of every signed approval in a cluster's stored runs.
+def stored_approvals(address: str, cluster: str, limit_s: float) -> list[tuple[str, bytes, bytes]]:
+    """Return every signed approval in a cluster's stored runs: the run ID, its content, and the run's summary.
 
     Raises:
         StoreUnavailable: The store cannot be read.
     """
 
-    def read_approvals() -> list[tuple[str, bytes]]:
+    def read_approvals() -> list[tuple[str, bytes, bytes]]:
         fs, root = _open_store(f"{address.rstrip('/')}/{cluster}")
         try:
             fs.ls(root)  # glob would report an unreadable folder as empty
@@ -90,7 +90,10 @@ def stored_approvals(address: str, cluster: str, limit_s: float) -> list[tuple[s
             return []
         paths = [path for path in fs.glob(f"{root}/*/{RECORDED_APPROVALS}") if not is_viewer_file(Path(path).name)]
         contents = fs.cat(paths) if paths else {}
-        return [(Path(path).parent.name, content) for path, content in contents.items()]
+        runs = {path: Path(path).parent.name for path in contents}
+        files = fs.cat([f"{root}/{run}/summary.json" for run in set(runs.values())], on_error="omit") if runs else {}
+        summaries = {Path(path).parent.name: summary for path, summary in files.items()}
+        return [(run, contents[path], summaries.get(run, b"")) for path, run in runs.items()]
 
     return _with_timeout(read_approvals, limit_s)
 

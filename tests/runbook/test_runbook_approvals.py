@@ -373,3 +373,23 @@ def test_the_record_has_the_time_at_which_the_approver_signed(team, monkeypatch)
     assert "2020-01-01" in (run / "report.html").read_text() and "2020-01-01" in cli(f"audit {run}")
     index = Path("runs/job/index.html").read_text()
     assert 'data-c="operator">olga<' in index and 'data-c="reason">OPS-142<' in index
+
+
+@pytest.mark.slow
+def test_one_successful_run_uses_an_approval_up_unless_it_allows_repeats(team, tmp_path):
+    notebook("import os\nos.environ['READY']")
+    store = tmp_path / "store"
+    cli(f"plan job.ipynb -p runs_store=file://{store} --out plan.json")
+    cli(APPROVE)
+    cli(APPLY, 3)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("READY", "yes")
+        cli(APPLY)
+        cli(f"audit file://{store}/job")
+        for witness in ("clusters", "runs"):
+            assert "approval-spent" in cli(APPLY, 2)
+            shutil.rmtree(witness)
+        assert "in the store" in cli(APPLY, 2)
+        cli(f"{APPROVE} --repeat")
+        cli(APPLY)
+        cli(APPLY)
