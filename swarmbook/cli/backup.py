@@ -24,6 +24,7 @@ from swarmbook.cli.common import (
     with_skip_nodes_option,
 )
 from swarmbook.cli.run import approval_options, record_options
+from swarmbook.cli.start_failure import mark_failure_handled, notifies_start_failure
 from swarmbook.model.checks import CheckTable
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import format_time, parse_target
@@ -40,6 +41,7 @@ _ARCHIVE_TIMEOUT_S = 50
 
 
 @click.command(epilog=example("swarmbook backup params/lab.yaml"))
+@notifies_start_failure
 @with_parameters
 @with_skip_nodes_option
 @click.option(
@@ -69,6 +71,7 @@ def backup(params: Params, verify: bool, maintain: bool, **options: Any) -> None
 
 
 @click.command(epilog=example("swarmbook archive params/lab.yaml"))
+@notifies_start_failure
 @with_parameters
 @json_option
 def archive(params: Params, as_json: bool) -> None:
@@ -111,6 +114,7 @@ def archive(params: Params, as_json: bool) -> None:
             )
     except SwarmbookError as error:
         notify(error.code.value, error.what)
+        mark_failure_handled()
         raise
     finally:
         book.close()

@@ -39,6 +39,7 @@ from swarmbook.cli.notebook_options import (
     warn_about_secrets,
     with_notebook_options,
 )
+from swarmbook.cli.start_failure import notifies_start_failure, notify_start_failure
 from swarmbook.model.notebooks import NotebookSelection
 from swarmbook.model.plan import read_plan
 from swarmbook.model.rundir import home
@@ -118,6 +119,7 @@ def approval_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 @click.command(cls=NotebookCommand, epilog=example("swarmbook run params/lab.yaml --from 07"))
+@notifies_start_failure
 @click.argument("path", type=click.Path(dir_okay=False), metavar="[PARAMS|NOTEBOOK]", required=False)
 @click.argument("output", type=click.Path(dir_okay=False, allow_dash=True), required=False)
 @with_notebook_options
@@ -323,6 +325,7 @@ def approve(
 
 
 @click.command(cls=NotebookCommand, epilog=example("swarmbook verify params/lab.yaml --quiet"))
+@notifies_start_failure
 @with_notebook_options
 @_with_params_or_notebook
 @with_skip_nodes_option
@@ -362,6 +365,7 @@ def verify(params: Params, production: bool, quiet: bool, on_change: bool, as_js
     except SwarmbookError as error:
         if not quiet:
             raise
+        notify_start_failure(error)
         say(f"{params.cluster}: not verified: {error.what}" + (f" ({error.where})" if error.where else ""))
         sys.exit(error.exit_code)
 

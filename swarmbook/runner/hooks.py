@@ -127,6 +127,23 @@ def hook_summary(result: RunResult, cluster: str, command: str) -> dict[str, Any
     return dict(mask_data(data, keys=False))
 
 
+def summary_without_run(text: str, cluster: str, command: str, exit_code: int) -> dict[str, Any]:
+    """Build the summary for a command that has no run record."""
+    return {
+        "format": FORMAT,
+        "text": mask(text),
+        "cluster": cluster,
+        "command": command,
+        "run": "",
+        "status": "failed" if exit_code else "completed",
+        "exit_code": exit_code,
+        "seconds": 0.0,
+        "changes": 0,
+        "chapters": [],
+        "failed_checks": [],
+    }
+
+
 def call_hooks(hooks: Sequence[Hook], result: RunResult, cluster: str, command: str, timeout_s: float) -> list[str]:
     """Notify ``on_finish`` of every run, and ``on_failure`` of a failed run.
 

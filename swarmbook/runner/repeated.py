@@ -4,8 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmbook.base.files import write_atomic
-from swarmbook.base.secrets import mask
-from swarmbook.runner.hooks import FORMAT, Hook, send_to_hooks
+from swarmbook.runner.hooks import Hook, send_to_hooks, summary_without_run
 
 
 def report_if_changed(
@@ -26,18 +25,6 @@ def report_if_changed(
         write_atomic(state_file, problem_id)
     else:
         state_file.unlink()
-    text = mask(f"{command}: cluster {folder.name}, database {database}: {message}")
-    summary = {
-        "format": FORMAT,
-        "text": text,
-        "cluster": folder.name,
-        "command": command,
-        "run": "",
-        "status": "failed" if problem_id else "completed",
-        "exit_code": int(bool(problem_id)),
-        "seconds": 0.0,
-        "changes": 0,
-        "chapters": [],
-        "failed_checks": [],
-    }
+    text = f"{command}: cluster {folder.name}, database {database}: {message}"
+    summary = summary_without_run(text, folder.name, command, exit_code=int(bool(problem_id)))
     return send_to_hooks(hooks, summary, "", timeout_s)
