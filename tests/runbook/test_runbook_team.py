@@ -77,7 +77,7 @@ def test_three_members_share_one_history(tmp_path, through):
 
     olga.shell(commands("List the keys"))
     olga.shell(commands("Plan").replace("--out", f"-p runs_store={store} --out" if store else "--out"))
-    anna.shell(commands("Approve").replace("--expires", "--yes --expires"))
+    anna.shell(commands("Approve").replace("--expires", "--yes --repeat --expires"))
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda member: member.shell(commands("Run")), (olga, ci)))
     ci.shell(share)
