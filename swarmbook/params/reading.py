@@ -154,7 +154,7 @@ def load_with_values(
     mistakes += [
         replace(mistake, key=f"{OVERRIDE_OPTION} {mistake.key}")
         if mistake.key in overrides
-        else replace(mistake, line=lines.get(mistake.key, 1))
+        else replace(mistake, line=lines.get(mistake.key, 0 if path is None else 1))
         for mistake in more
     ]
     raise_for_mistakes(mistakes, str(path or "the command line"))
