@@ -118,7 +118,6 @@ def main() -> int:
             user.shell = f"{ACTIVATE_VENV}\n"
             notebooks = sorted(path.name for path in (ROOT / "notebooks").glob("0[0-8]*.ipynb"))
             user.perform("Read notebooks 00 to 08", reads=tuple(f"notebooks/{each}" for each in notebooks))
-            user.perform("Deploy the endpoint", f"swarmbook run {PARAMS} --only 20", ("notebooks/20_endpoint.ipynb",))
             user.perform("Make sw1 the writer", f"swarmbook switch-writer {PARAMS} sw1")
             began = time.monotonic()
             use = user.start(f"swarmbook use {PARAMS} --seconds {WORKLOAD_S}")

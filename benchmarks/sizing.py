@@ -29,10 +29,9 @@ from swarmbook.book.book import Book
 from swarmbook.components.workload.connections import login_of
 from swarmbook.params import load_params
 from swarmbook.state.pki import Purpose, issue_operator_certificate
-from tools.lab import ROOT, Failed, Lab, columns, describe_machine, interrupt, new_lab
+from tools.lab import Failed, Lab, columns, describe_machine, interrupt, new_lab
 
 PROFILE, TUNED = "production profile", "tuned by hand"
-_PROFILE_KEYS = ("with_endpoint", "mariadb_binlog_days", "with_watch", "mariadb_sizing")
 _TARGET_RATIO = 0.95
 _PORT, _THREADS, _TABLES, _WARM_UP_S = 3307, 8, 4, 10
 #: The size of a sysbench row in InnoDB, with its secondary index.
@@ -108,8 +107,7 @@ def _warm_up(lab: Lab, rows: int) -> dict[str, int]:
 
 def measure(lab: Lab, gb: float, repeat: int, seconds: int) -> dict[str, dict[str, Any]]:
     """Build the cluster, load the data, and return each configuration's sizes and transactions per second."""
-    shipped = yaml.safe_load((ROOT / "params" / "generic.yaml").read_text("utf-8"))
-    profile = yaml.safe_load(lab.params.read_text("utf-8")) | {key: shipped[key] for key in _PROFILE_KEYS}
+    profile = yaml.safe_load(lab.params.read_text("utf-8")) | {"with_watch": True}
     # Use mysql_native_password, because sysbench's threads fail when they load the ed25519 plugin at the same time.
     profile |= {"endpoint_writer_port": _PORT, "mariadb_password_plugin": "mysql_native_password"}
     profile["lab_disk_gb"] = 20 + math.ceil(5 * gb)

@@ -17,7 +17,11 @@ instance_type: lab
 overlay_network: backend
 overlay_subnet: 10.200.0.0/24
 
-# mariadb_port publishes each member on its node. Set it to 0 to publish no port.
+# Every node forwards these ports to the writer and to the readers. Applications connect here.
+endpoint_writer_port: 3307
+endpoint_reader_port: 3308
+
+# mariadb_port publishes each member on its node, for a standby. Set it to 0 to publish no port.
 mariadb_cluster_name: galera
 mariadb_port: 3306
 mariadb_database: app

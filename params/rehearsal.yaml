@@ -34,13 +34,7 @@ instance_type: vs
 mariadb_cluster_name: galera
 mariadb_password: generate
 
-# The production profile. To list what else production requires: swarmbook verify params/softlayer.yaml --production
-with_endpoint: true
-mariadb_binlog_days: 7
-with_watch: true
-mariadb_sizing: auto
-certificate_days: 1460
-certificate_renew_days: 180
+# To list what else production requires: swarmbook verify params/softlayer.yaml --production
 
 # Backups that run inside the cluster. They require an append-only repository; see docs/backup.md#scheduled-backups.
 # with_backups: true

@@ -26,7 +26,7 @@ from swarmbook.base.markup import tag
 from swarmbook.base.secrets import register_references
 from swarmbook.book.book import Book
 from swarmbook.book.display import display
-from swarmbook.diagnosis.settling import settle_params
+from swarmbook.diagnosis.settling import settle_choices, settle_params
 from swarmbook.model.notebooks import RUN_VARIABLE, UserNotebook, reference
 from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
@@ -115,6 +115,8 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         saved = None
         if file:
             saved = load_params(file, notebook=own.path if own else None)
+        if saved is not None and own is None:
+            saved = settle_choices(saved, [phase])
         if own is None:
             params = params_from_namespace(phase, namespace, saved)
             changed = changed_in(phase, namespace)

@@ -36,8 +36,7 @@ EXAMPLE = ROOT / "docs" / "example"
 #: The only file of the example that is not generated.
 INDEX = "README.md"
 REQUIRED_NOTEBOOKS = ("01", "02", "03", "04", "05", "06", "07", "08", "09")
-#: Notebook 09 connects to the endpoint, which notebook 20 deploys.
-RUN_ORDER = ("01", "02", "03", "04", "05", "06", "07", "08", "20", "09")
+RUN_ORDER = ("01", "02", "03", "04", "05", "06", "07", "08", "09")
 NEUTRAL_PROJECT = "/home/operator/swarmbook"
 NEUTRAL_FACTS = {"user": "operator", "sudo_user": "operator", "signer": "operator", "hostname": "control-host"}
 
@@ -253,7 +252,7 @@ def write_example_from_new_lab(out: Path) -> None:
     with new_lab(3) as lab:
         lab.name = lab.name.replace("bench", "example")
         lab.params = lab.params.rename(lab.params.with_name("example.yaml"))
-        lab.update_params(cluster=lab.name, with_endpoint=True)
+        lab.update_params(cluster=lab.name)
         print(f"running notebooks {', '.join(RUN_ORDER)} on a temporary lab", flush=True)
         lab.command("run", *(f"--only={number}" for number in RUN_ORDER))
         write_example([lab.newest], out)

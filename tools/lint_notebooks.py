@@ -85,7 +85,8 @@ def parameter_line(name: str) -> str:
     """Return a parameter's line as it must appear in a parameters cell."""
     field = Params.model_fields[name]
     default = json.dumps(field.default) if isinstance(field.default, (str, list)) else repr(field.default)
-    return f"{name}: {_annotation(field.annotation)} = {default}  # {field.description}"
+    optional = " | None" if field.default is None else ""
+    return f"{name}: {_annotation(field.annotation)}{optional} = {default}  # {field.description}"
 
 
 def _annotation(annotation: Any) -> str:
@@ -189,7 +190,7 @@ def _check_parameters(phase: str, cells: list[Cell]) -> Findings:
         except ValueError:
             same = False
         comment = line[statement.end_col_offset :].strip() if statement.end_lineno == statement.lineno else ""
-        annotation = ast.unparse(statement.annotation).partition("[")[0]
+        annotation = ast.unparse(statement.annotation).removesuffix(" | None").partition("[")[0]
         if (
             not same
             or comment != f"# {field.description}"

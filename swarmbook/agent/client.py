@@ -18,6 +18,9 @@ _UNIX_SOCKET_TABLE = Path("/proc/net/unix")
 _SO_ACCEPTCON = 0x10000  # the kernel's flag for a listening socket
 #: The session's lock_wait_timeout. It limits how long fencing waits for running statements and commits.
 LOCK_TIMEOUT_S = 2
+#: Keeps a session's reads from waiting for earlier commits, which a stalled or isolated member cannot apply.
+NO_SYNC_WAIT = "SET SESSION wsrep_sync_wait = 0"
+NO_SYNC_WAIT_OPTION = f"--init-command={NO_SYNC_WAIT}"
 
 
 class ServerError(Exception):
@@ -56,7 +59,7 @@ class Client:
                 stderr=subprocess.STDOUT,
             )
             statements = (
-                f"SET SESSION wsrep_sync_wait = 0, wsrep_dirty_reads = ON, lock_wait_timeout = {LOCK_TIMEOUT_S};",
+                f"{NO_SYNC_WAIT}, wsrep_dirty_reads = ON, lock_wait_timeout = {LOCK_TIMEOUT_S};",
                 *statements,
             )
         assert client.stdin is not None and client.stdout is not None

@@ -65,7 +65,7 @@ class Observation:
         primary: The member is ready and in the primary component.
         donor: The member is a donor, is desynced, or is catching up afterwards. It serves, but may lag.
         view: The known members of its component.
-        row: The election row, or None if notebook 20 has not been run.
+        row: The election row, or None if the members elect no writer.
         row_is_current: The row was read with ``wsrep_sync_wait`` in the current view.
         following: The source cluster, if this cluster is a standby. A standby elects a writer but keeps it read-only.
         holds_locks: A session on the member holds locks that would block writes, as a dump does.

@@ -75,6 +75,8 @@ innodb_autoinc_lock_mode = 2
 default_storage_engine = InnoDB
 binlog_format = ROW
 wsrep_slave_threads = 2
+# A read waits for every commit that was acknowledged before it began
+wsrep_sync_wait = 1
 {provider}
 ssl_ca = {tls}/client_ca.pem
 ssl_cert = {tls}/server_cert.pem

@@ -5,13 +5,14 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
 from swarmbook.agent.paths import RUN
 from swarmbook.agent.processes import AS_MYSQL, Processes, log, show_errors
 
 #: A script that replaces the time zone tables without replication or binary logging. The script's last line stores the
 #: version in the table comment of mysql.time_zone.
 SCRIPT = Path("/usr/share/swarmbook/time_zones.sql")
-_CLIENT = [*AS_MYSQL, "mariadb", "--user=mysql", "--batch", "--skip-column-names"]
+_CLIENT = [*AS_MYSQL, "mariadb", "--user=mysql", "--batch", "--skip-column-names", NO_SYNC_WAIT_OPTION]
 _LOADED_VERSION_QUERY = "SELECT QUOTE(TABLE_COMMENT) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'time_zone'"
 
 

@@ -27,7 +27,7 @@ from swarmbook.components.operations import (
     write_operations,
 )
 from swarmbook.diagnosis.node_selection import select_nodes
-from swarmbook.diagnosis.settling import settle_restore_target
+from swarmbook.diagnosis.settling import settle_choices, settle_restore_target
 from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId
 from swarmbook.params import Params
 from swarmbook.record.evidence import user
@@ -58,6 +58,7 @@ class OperationTracker:
         Raises:
             UsageError: The run would install an outdated secret, or another operation must finish first.
         """
+        self.params = settle_choices(self.params, self.numbers)
         is_roll = PhaseId.ROLLING in self.numbers
         if not is_roll:
             self.params = select_nodes(self.params, self.numbers)

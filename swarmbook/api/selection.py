@@ -82,8 +82,6 @@ def _for_rotation(params: Params) -> tuple[Params, list[str]]:
     everything = not params.rotate or "all" in params.rotate
     names = [name for name in ROTATIONS if everything or name in params.rotate]
     numbers = dict.fromkeys(with_services(adapt_to_skipped_nodes(rotation_phases(names), params), params))
-    # HAProxy holds no secrets, so a rotation does not redeploy it.
-    numbers.pop(PhaseId.ENDPOINT, None)
     # Monitoring may be deployed even if with_watch is false, because `run --only 24` also deploys it.
     if not params.with_watch and not saved_file(Cluster(params.cluster), monitoring_stack(params)).exists():
         numbers.pop(PhaseId.MONITORING, None)
@@ -106,9 +104,8 @@ def adapt_to_skipped_nodes(numbers: list[str], params: Params) -> list[str]:
 
 
 def with_services(numbers: Iterable[str], params: Params) -> list[str]:
-    """Append the notebooks of the endpoint, monitoring and scheduled backups, if the parameters enable them."""
+    """Append the notebooks of monitoring and scheduled backups, if the parameters enable them."""
     enabled = {
-        PhaseId.ENDPOINT: params.with_endpoint,
         PhaseId.MONITORING: params.with_watch,
         PhaseId.SCHEDULED_BACKUPS: params.with_backups,
     }

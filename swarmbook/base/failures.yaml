@@ -664,6 +664,16 @@ member-down:
     Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command does not overwrite the member's data with an empty database.
   test: tests/live/test_build_failures.py::test_a_stopped_member_is_reported_and_started_again
 
+default-changed:
+  title: A default would change an existing cluster
+  codes: [default-changed]
+  means: The cluster runs with several writers or with manual sizing, and its parameter file does not say so. One writer would lock out the applications that write to other members, and automatic sizing would use more memory.
+  fix: |
+    To keep the cluster as it is, add `with_endpoint: false` and `mariadb_sizing: manual` to the parameter file.
+
+    To get one writer, add `with_endpoint: true`, run `swarmbook run PARAMS`, and give the applications the address that the run prints. Their writes to any other member fail from the election on.
+  test: tests/unit/components/galera/test_deployed_choices.py::test_a_cluster_of_an_older_release_keeps_its_writers_until_the_file_chooses
+
 members-differ:
   title: The members have different schemas or rows
   codes: [members-differ]

@@ -92,6 +92,9 @@ def plan_step(book: PlannedBook, step: Step[Any, Any]) -> None:
         SwarmbookError: An error that would also stop the run.
     """
     ahead = book.ahead
+    if step._skip_reason(book):
+        ahead.steps.append(PlannedStep(book.phase, step.name))
+        return
     if ahead.unplannable_reason:
         ahead.steps.append(PlannedStep(book.phase, step.name, unknown=ahead.unplannable_reason))
         return

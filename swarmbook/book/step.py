@@ -28,7 +28,7 @@ from swarmbook.book.lease import lock_nodes
 from swarmbook.book.pinned_values import require_planned_value
 from swarmbook.book.result import Displayed, StepResult
 from swarmbook.model.change import Change
-from swarmbook.model.checks import Check, CheckTable, Table
+from swarmbook.model.checks import Check, CheckTable, Table, skipped
 from swarmbook.model.deployed import Material
 from swarmbook.model.plan import Plan
 from swarmbook.model.registry import Kind, phase_of
@@ -169,6 +169,11 @@ class Step[Seen, Wanted](ABC):
         """
         if (planned := book.plans(self)) is not None:
             return planned
+        if reason := self._skip_reason(book):
+            execution = _Execution(book)
+            with execution:
+                table = skipped(self.name, reason)
+            return execution.result((), table, hosts=0)
         if book.checks_only:
             return self._check_without_applying(book)
         execution = _Execution(book)
@@ -188,6 +193,10 @@ class Step[Seen, Wanted](ABC):
                 with book.asking():
                     book.transcript.record_materials(self.materials(book, wanted, seen))
         return execution.result(done, CheckTable(checks), self.hosts(book))
+
+    def _skip_reason(self, book: Book) -> str:
+        """Return why the parameters turn this step off, or an empty string."""
+        return ""
 
     def _conclude(self, book: Book) -> None:  # noqa: B027
         """Act after all checks have passed, even if nothing changed."""

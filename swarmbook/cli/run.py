@@ -64,7 +64,7 @@ _to_option = click.option(
     "--to",
     "last",
     type=_BUILD_NOTEBOOK_CHOICE,
-    help="Last notebook to run.  [default: 08, followed by any notebooks that parameters such as with_endpoint enable]",
+    help="Last notebook to run.  [default: 08, followed by any notebooks that parameters such as with_watch enable]",
 )
 only_option = click.option(
     "--only",

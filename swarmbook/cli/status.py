@@ -20,6 +20,7 @@ from swarmbook.cli.completion import cluster_names, failure_names, node_names
 from swarmbook.model.node import Node
 from swarmbook.model.phases import PHASES
 from swarmbook.model.rundir import home
+from swarmbook.model.writers import SEVERAL_WRITERS
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.base.catalog import catalog_entries
@@ -67,6 +68,7 @@ def status(params: Params, as_json: bool) -> None:
             sections = [
                 status_table(name_readers(rows)).to_text(terminal_width()),
                 describe_modes({row.node: row.has_corrections for row in rows if row.has_corrections is not None}),
+                SEVERAL_WRITERS if report.has_several_writers else "",
                 f"Certificates expire in: {certificates.summary(book.cluster)}",
                 restorable_summary(book),
                 report.comparison,

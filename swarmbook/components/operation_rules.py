@@ -57,7 +57,8 @@ def after_other_run(operation: Operation, completed: Collection[str], params: Pa
     if operation.database not in ("", params.mariadb_cluster_name):
         return operation
     enabled = {
-        PhaseId.ENDPOINT: params.with_endpoint,
+        # The operations of release 0.6.0 list this notebook, whose work notebook 07 does.
+        PhaseId.ENDPOINT: PhaseId.GALERA not in completed,
         # Monitoring that `run --only 24` has deployed still needs a rotation's secrets.
         PhaseId.MONITORING: params.with_watch or operation.command == "rotate",
         PhaseId.SCHEDULED_BACKUPS: params.with_backups,

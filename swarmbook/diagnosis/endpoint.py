@@ -12,7 +12,7 @@ from swarmbook.state.cluster import Cluster
 
 
 def is_endpoint_deployed(cluster: Cluster, params: Params) -> bool:
-    """Tell whether phase 20 has ever deployed the endpoint. Only the cluster's folder is read; no node is queried."""
+    """Tell whether the endpoint has been deployed. Only the cluster's folder is read; no node is queried."""
     return saved_file(cluster, endpoint_stack(params)).exists()
 
 
@@ -44,6 +44,10 @@ def endpoint_lines(writer: str, addresses: Mapping[str, Address]) -> list[str]:
         others = f"; also {' '.join(address.others)}" if address.others else ""
         lines.append(f"  {role:<9} {address.host}:{address.port} {where}{others}{current}")
     address = next(iter(addresses.values()))
+    if address.network:
+        lines.append(
+            "            to reach them from outside the overlay, set endpoint_writer_port and endpoint_reader_port"
+        )
     user = f" --user={address.user} -p {address.database}" if address.user else ""
     protocol = "--protocol=tcp " if address.host == "localhost" else ""
     lines.append(

@@ -8,8 +8,10 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.current_secrets import GET_CURRENT_FOLDER, SECRETS_DOCUMENT, outdated_files
+from swarmbook.components.galera.deployed_choices import with_deployed_choices
 from swarmbook.components.node_documents import NodeDocuments
 from swarmbook.components.operations import Operation, read_operations
+from swarmbook.diagnosis.endpoint import is_endpoint_deployed
 from swarmbook.diagnosis.inventory import has_machine, inventory_status, scale_problems
 from swarmbook.diagnosis.layer_problems import layer_problems, unreachable_problems
 from swarmbook.diagnosis.layers import NodeLayers, ask_layers
@@ -32,6 +34,7 @@ class StatusReport:
     problems: list[Problem]
     #: For a standby, the result of its last comparison with its source.
     comparison: str = ""
+    has_several_writers: bool = False
 
     def to_json(self) -> list[dict[str, object]]:
         """Return one object for each node. A problem of the whole cluster is listed for every node."""
@@ -89,6 +92,7 @@ def _unfinished(operation: Operation, params: Params, unreachable: Sequence[str]
 
 def status_report(book: Book, params: Params) -> StatusReport:
     """Query and judge a cluster. ``book`` is the result of ``open_inventory(params)``."""
+    params = with_deployed_choices(params)
     rows = inventory_status(book, params)
     # Do not wait for these nodes again.
     book.fleet.remove_hosts(row.node for row in rows if not row.reachable)
@@ -108,4 +112,5 @@ def status_report(book: Book, params: Params) -> StatusReport:
     ]
     # A postponed rotation can begin only after the other problems have been repaired.
     problems.sort(key=lambda problem: problem.code == Code.OPERATION_POSTPONED)
-    return StatusReport(mark_fenced(rows, fence), problems, summary)
+    has_several_writers = not params.with_endpoint and not is_endpoint_deployed(book.cluster, params)
+    return StatusReport(mark_fenced(rows, fence), problems, summary, has_several_writers)

@@ -315,7 +315,9 @@ def connection_instructions(book: Book, rows: Iterable[NodeStatus] = ()) -> str:
     folder = book.cluster.folder
     node = min(book.cluster.nodes, key=lambda node: not book.ready([node.name]))
     lines = [f'  docker    eval "$(swarmbook env {node.name})" && docker node ls']
-    tunnelled = [port for port in (params.consul_https_port, params.mariadb_port) if port and node.tunnelled(port)]
+    has_endpoint = is_endpoint_deployed(book.cluster, params)
+    port = (has_endpoint and params.endpoint_writer_port) or params.mariadb_port
+    tunnelled = [number for number in (params.consul_https_port, port) if number and node.tunnelled(number)]
     if tunnelled:
         lines.insert(
             0,
@@ -336,26 +338,32 @@ def connection_instructions(book: Book, rows: Iterable[NodeStatus] = ()) -> str:
         f"  consul    sed 's/^/X-Consul-Token: /' {token} | curl -H @- --cacert {shell_quoted(folder / 'pki' / 'consul' / 'ca.pem')} "
         f"--resolve {node.name}:{consul.port}:{consul.host} https://{node.name}:{consul.port}/v1/agent/members"
     )
-    if params.mariadb_port:
-        endpoint = reach(params.mariadb_port)
+    lines.append(f"  a node    swarmbook ssh {node.name}")
+    if port:
+        endpoint = reach(port)
         client = (
             f"mariadb --protocol=tcp --host={'localhost' if endpoint.host == '127.0.0.1' else endpoint.host} --port={endpoint.port} "
             f"--ssl-ca={shell_quoted(folder / 'pki' / 'database' / 'ca.pem')} --ssl-verify-server-cert"
         )
-        if params.mariadb_user:
-            lines.append(f"  mariadb   {client} --user={params.mariadb_user} -p")
-            if params.mariadb_password == "generate":  # noqa: S105 - the reference, not a password
-                lines.append(
-                    f"            password: cat {shell_quoted(folder / 'secrets' / f'{params.mariadb_cluster_name}-password')}"
-                )
         if params.mariadb_admin:
             leaf = folder / "pki" / "database" / f"{params.mariadb_cluster_name}.{params.mariadb_admin}"
             lines.append(
                 f"  admin     {client} --user={params.mariadb_admin} --ssl-cert={shell_quoted(f'{leaf}.pem')} --ssl-key={shell_quoted(f'{leaf}.key')}"
             )
-    if is_endpoint_deployed(book.cluster, params):
+        # A member's own address would not follow the writer.
+        if params.mariadb_user and (not has_endpoint or (port == params.endpoint_writer_port and port in tunnelled)):
+            lines.append(f"  mariadb   {client} --user={params.mariadb_user} -p")
+            if params.mariadb_password == "generate":  # noqa: S105 - the reference, not a password
+                lines.append(
+                    f"            password: cat {shell_quoted(folder / 'secrets' / f'{params.mariadb_cluster_name}-password')}"
+                )
+    if has_endpoint:
         with contextlib.suppress(SwarmbookError):  # the endpoint was removed, or cannot be queried now
             writers = [member_name(params, row.node) for row in rows if row.writer_role == "writer"]
             lines += endpoint_lines(*endpoint_addresses(book, writer=writers[0] if len(writers) == 1 else ""))
-    lines.append(f"  a node    swarmbook ssh {node.name}")
+    elif not port:
+        name = params.mariadb_cluster_name
+        lines.append(
+            f"  mariadb   {name}:3306 on the overlay {params.overlay_network}; to publish it, set mariadb_port"
+        )
     return "\n".join(lines)

@@ -158,12 +158,12 @@ def _read_after_write(lab: ExperimentLab, setting: str) -> tuple[str, Table]:
 @_experiment(
     {
         "old": "A commit waits until the members have received the changes, but not until they have applied them.",
-        "new": "The member has received the commit, but has not applied it. By default, a read does not wait for that.",
+        "new": "The member has received the commit, but has not applied it. With wsrep_sync_wait = 0, a read does not wait for that.",
         "error": "A member that lags slightly is still Synced, and answers from the data that it has.",
     }
 )
 def stale_read(lab: ExperimentLab) -> tuple[str, Table]:
-    """Read on a lagging member, with the default settings."""
+    """Read on a lagging member, without waiting for earlier commits."""
     return _read_after_write(lab, "")
 
 

@@ -66,6 +66,11 @@ class Check:
         return data if code is Code.CHECK_FAILED else {**data, "code": code.value}
 
 
+def skipped(name: str, reason: str) -> CheckTable:
+    """Build the result of a step that the parameters turn off."""
+    return CheckTable([Check("cluster", name, wanted="-", seen=f"skipped, because {reason}", ok=True)])
+
+
 def equal(host: str, name: str, wanted: object, seen: object) -> Check:
     """Build a check that passes if both values have the same string form."""
     return Check(host, name, wanted=str(wanted), seen=str(seen), ok=str(wanted) == str(seen))

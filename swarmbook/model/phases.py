@@ -154,6 +154,8 @@ _BUILD_PHASES = (
             StepEntry("galera.bootstrap", "Start the Galera cluster"),
             StepEntry("galera.accounts", "Create the database accounts"),
             StepEntry("galera.convert", "Convert tables to InnoDB"),
+            StepEntry("endpoint.elect", "Elect a writer"),
+            StepEntry("endpoint.deploy", "Deploy HAProxy"),
         ),
         log_sources=_GALERA_LOGS,
         component="galera",
@@ -167,6 +169,7 @@ _BUILD_PHASES = (
         steps=(
             StepEntry("galera.check_members", "Check each member's state"),
             StepEntry("galera.check_replication", "Test replication"),
+            StepEntry("endpoint.prove", "Test the endpoint"),
             StepEntry("certificates.galera.check_certificates", "Check the members' certificates"),
             StepEntry("history.course", "Show the timeline"),
         ),

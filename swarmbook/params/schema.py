@@ -91,7 +91,7 @@ class Params(BaseModel):
     )
     provider: Literal["lab", "generic", "softlayer", "ec2"] = _param(
         "lab",
-        "00 01 02 03 05 21 22 23 30 90 91",
+        "00 01 02 03 05 21 22 23 24 29 30 90 91",
         "source of the machines: lab (this computer), generic (your own hosts), softlayer or ec2 (cloud, billed)",
     )
     wait_timeout: int = _param(
@@ -261,9 +261,13 @@ class Params(BaseModel):
     swarm_address_pool: Network = _param(
         "10.201.0.0/16", "01 03 06", "address pool for swarm networks that specify no subnet"
     )
-    certificate_days: int = _param(365, "03 04 05 07 08", "validity of new certificates, in days", ge=1, le=1825)
+    certificate_days: int = _param(1460, "03 04 05 07 08 24", "validity of new certificates, in days", ge=1, le=1825)
     certificate_renew_days: int = _param(
-        30, "03 04 05 07 08 24", "number of days before expiry at which a certificate is renewed", ge=0
+        None,
+        "03 04 05 07 08 24",
+        "number of days before expiry at which a certificate is renewed; default: 180, or 30 if certificate_days is at most 365",
+        ge=0,
+        validate_default=True,
     )
     consul_https_port: Port = _param(
         8501, "01 03 04 05 07 21 22 23 24 30 90", "port of Consul's HTTPS API on every node"
@@ -359,18 +363,18 @@ class Params(BaseModel):
         le=604800,
     )
     mariadb_sizing: Literal["manual", "auto"] = _param(
-        "manual",
+        "auto",
         "07",
         "how to size the buffer pool, redo log, gcache and applier threads: auto (from each node's hardware) or manual (fixed defaults); values that you set take precedence",
     )
     mariadb_buffer_pool: Size = _param("128M", "07", "innodb_buffer_pool_size of each member")
     mariadb_settings: list[Setting] = _param(
         [],
-        "07 11 12 14 15 16 25 26 27 28",
+        "07 11 12 14 15 16 25 26 27 28 30",
         "additional server settings, each as NAME=VALUE or file:my.cnf; settings that would break the cluster are refused",
     )
     mariadb_binlog_days: int = _param(
-        0,
+        7,
         "07 11 12 14 15 24",
         "number of days to keep binary logs, which point-in-time restore requires; 0: binary logging is off, or 1 day with mariadb_corrections: false",
         ge=0,
@@ -560,23 +564,23 @@ class Params(BaseModel):
     )
     galera_gcache_mb: int = _param(128, "07", "size of the Galera write-set cache (gcache), in MiB", ge=16, le=99999)
     with_endpoint: bool = _param(
-        False,
-        "11 20 24",
-        "deploy the writer and reader endpoints (adds notebook 20 to every run)",
+        True,
+        "07 08 11 20 24",
+        "elect one writer, and deploy the writer and reader endpoints; false: every member accepts writes, so locks no longer exclude each other",
     )
     with_notebooks: list[Annotated[int, Field(ge=40, le=89)]] = _param(
         [], "00", "your own notebooks to include in every run and verification, such as [40, 41]"
     )
     endpoint_writer_port: int = _param(
         0,
-        "01 03 05 07 09 14 20 30",
+        "01 03 05 07 08 09 14 20 30",
         "port for write connections, which every node forwards to the one member that accepts writes; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
     )
     endpoint_reader_port: int = _param(
         0,
-        "01 03 05 07 09 20 30",
+        "01 03 05 07 08 09 20 30",
         "port for read connections, which every node forwards to a read-only member, or to the writer if no other is Synced; 0: reachable only on the overlay network",
         ge=0,
         le=65535,
@@ -630,9 +634,10 @@ class Params(BaseModel):
     ] = _param("kill", "30", "fault to inject into the lab while the sample application runs")
     drill_seed: int = _param(1, "30", "random seed for the fault's start time, target and duration", ge=0)
     with_watch: bool = _param(
-        False,
+        None,
         "24 29",
-        "deploy monitoring and alerts (adds notebook 24 to every run)",
+        "deploy monitoring and alerts (adds notebook 24 to every run); default: true, except in a lab",
+        validate_default=True,
     )
     watch_interval: int = _param(10, "24", "Prometheus scrape interval, in seconds", ge=1, le=60)
     watch_alert_for: int = _param(
@@ -683,6 +688,18 @@ class Params(BaseModel):
     def _require_binlogs_on_stock_server(cls, days: int, info: ValidationInfo) -> int:
         # Without binary logs, the stock server replicates the rows of a statement that fails inside a transaction.
         return days if info.data.get("mariadb_corrections", True) else max(days, 1)
+
+    @field_validator("certificate_renew_days", mode="before")
+    @classmethod
+    def _derive_renewal(cls, days: object, info: ValidationInfo) -> object:
+        if days is not None:
+            return days
+        return 180 if info.data.get("certificate_days", 0) > 365 else 30
+
+    @field_validator("with_watch", mode="before")
+    @classmethod
+    def _monitor_real_hosts(cls, enabled: object, info: ValidationInfo) -> object:
+        return info.data.get("provider") != "lab" if enabled is None else enabled
 
     def managers(self) -> list[str]:
         """Return the nodes that are swarm managers: the first ``swarm_managers`` of ``nodes``."""

@@ -21,9 +21,6 @@ from swarmbook.workload.tally import Commit, Counters, ReadResult, Tally
 _TRANSFER_INTERVAL_S = 0.02
 #: Seconds between two reads on each connection.
 _READ_INTERVAL_S = 0.05
-#: A new session first catches up with all earlier commits. After that it reads without waiting, like an application
-#: that does not use wsrep_sync_wait.
-_READER_SESSION_SETUP = ("SET SESSION wsrep_sync_wait = 1", "SELECT 1", "SET SESSION wsrep_sync_wait = 0")
 #: COMMIT errors that guarantee a rollback: a conflict with another transaction, or a read-only member.
 _ROLLED_BACK_ERRORS = frozenset((1213, 1290))
 _DUPLICATE_KEY = 1062
@@ -189,7 +186,6 @@ class Application:
                 first=number,
                 stop_event=self._stop_event,
                 on_connect=lambda member: None,
-                settings=_READER_SESSION_SETUP,
             )
             workers.append(Reader(client, self._tally, _READ_INTERVAL_S))
         self._ready = threading.Barrier(len(workers) + 1, self._tally.restart_clock)

@@ -143,7 +143,6 @@ class Client:
         first: The index of the connector to start with.
         stop_event: Set when the workload stops.
         on_connect: Called with the member's name for each new session.
-        settings: Statements to run first in each new session.
 
     Attributes:
         member: The member of the current or most recent session.
@@ -155,13 +154,11 @@ class Client:
         first: int,
         stop_event: threading.Event,
         on_connect: Callable[[str], None],
-        settings: Sequence[str] = (),
     ) -> None:
         self._connectors = connectors
         self._index = first
         self._stop_event = stop_event
         self._on_connect = on_connect
-        self._settings = settings
         self._session: Session | None = None
         self.member = ""
 
@@ -205,8 +202,6 @@ class Client:
             try:
                 session = connector.open()
                 try:
-                    for setting in self._settings:
-                        session.query(setting)
                     member = str(session.query("SELECT @@wsrep_node_name")[0][0])
                     session.commit()
                 except SwarmbookError:

@@ -259,7 +259,7 @@ def environment(home: Path) -> dict[str, str]:
     return {**kept, "SWARMBOOK_HOME": str(home)}
 
 
-#: Parameters that turn off the production profile of a shipped parameter file, for tests that do not need the profile.
+#: The parameters of a small lab in which every member accepts writes. It builds faster than the default cluster.
 NO_PROFILE = {"with_endpoint": False, "mariadb_binlog_days": 0, "with_watch": False, "mariadb_sizing": "manual"}
 
 #: The database administrator's account, which logs in with a certificate. Tests use it to inspect the database.
@@ -275,9 +275,10 @@ class Lab:
     """A project directory and the lab of one cluster.
 
     ``notebooks/`` and ``params/`` are created in ``home``, unless another lab has already done so.
+    With ``defaults``, the lab is the cluster that users get. Otherwise it starts from ``NO_PROFILE``.
     """
 
-    def __init__(self, home: Path, docker: Any, nodes: list[str], **params: Any) -> None:
+    def __init__(self, home: Path, docker: Any, nodes: list[str], *, defaults: bool = False, **params: Any) -> None:
         self.home, self.docker = home, docker
         self.name = f"t-{secrets.token_hex(3)}"
         self.params = {
@@ -288,6 +289,7 @@ class Lab:
             # Use Debian's Consul, which needs no download. Unless it is selected explicitly, swarmbook refuses to run
             # it as a client agent on workers.
             "consul_source": "debian",
+            **({} if defaults else NO_PROFILE),
             **params,
         }
         self._running: list[Running] = []

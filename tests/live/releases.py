@@ -4,7 +4,9 @@ import shutil
 import subprocess
 from contextlib import contextmanager
 
-from .conftest import ROOT, program
+import yaml
+
+from .conftest import NO_PROFILE, ROOT, program
 
 
 class Release:
@@ -24,7 +26,14 @@ class Release:
         finally:
             shutil.copytree(ROOT / "notebooks", self.lab.home / "notebooks", dirs_exist_ok=True)
 
+    def file(self):
+        """Write the lab's parameter file without the values that were the release's defaults, and return its path."""
+        path = self.lab.file()
+        params = {name: value for name, value in self.lab.params.items() if (name, value) not in NO_PROFILE.items()}
+        (self.lab.home / path).write_text(yaml.safe_dump(params))
+        return path
+
     def swarmbook(self, verb, *arguments):
-        command = [*program("swarmbook"), verb, self.lab.file(), *arguments]
+        command = [*program("swarmbook"), verb, self.file(), *arguments]
         with self.notebooks():
             return self.lab.call(command, env={"PYTHONPATH": str(self.source)}).expect(0)

@@ -7,13 +7,15 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+import yaml
 
 import swarmbook
 from swarmbook.base.calls import CALL_LOG_VARIABLE, CallKind, read_calls
 from swarmbook.images.releases import DEFAULT_VERSION, RELEASES_URL, download_problem
 from swarmbook.record.reader import read_record
 
-from .conftest import ROOT, Done, Lab
+from .anomalies import count_anomalies, generate_ids
+from .conftest import NO_PROFILE, ROOT, Done, Lab, until
 from .generated.sessions import assert_sessions_pass
 from .transcripts import check_transcripts
 
@@ -39,7 +41,10 @@ OPEN_COMMANDS = (
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    return make_lab(NODES, consul_source="auto", endpoint_writer_port=3307)
+    shipped = yaml.safe_load((ROOT / "params" / "lab.yaml").read_text())
+    assert not shipped.keys() & NO_PROFILE.keys()
+    del shipped["cluster"]
+    return make_lab(defaults=True, **shipped, consul_source="auto")
 
 
 def built(lab: Lab) -> Done:
@@ -98,7 +103,8 @@ def test_the_cluster_is_healthy_and_reachable(lab: Lab) -> None:
     built(lab)
     lab.book("verify", "--quiet").expect(0, f"{lab.name}: ", " 0 failed; ")
     rows = lab.book("status", "--json").expect(0).json
-    assert [(row["node"], row["galera"]) for row in rows] == [(node, "Synced, Primary") for node in NODES]
+    assert [row["node"] for row in rows] == NODES
+    assert sorted(row["galera"].removeprefix("Synced, Primary, ") for row in rows) == ["fenced", "fenced", "writer"]
     assert lab.ssh("sw1", "hostname").expect(0).out.strip() == "sw1"
     log = lab.machine("sw2").sh("docker logs $(docker ps -q --filter name=galera_sw2)")
     assert not re.findall(r"Aborted connection .* user: 'mysql'", log)
@@ -112,6 +118,15 @@ def test_a_second_make_run_changes_nothing(lab: Lab) -> None:
     runs = len(lab.runs)
     lab.make("run").expect(0, "swarmbook env ")
     assert len(lab.runs) == runs + 1 and lab.summary()["changes"] == 0
+
+
+def test_the_printed_addresses_behave_like_one_server(lab):
+    output = built(lab).out
+    addresses = lab.book("endpoint", "--json").expect(0).json
+    for address in (addresses["writer"], addresses["reader"]):
+        assert all(host in output for host in (f"{address['host']}:{address['port']}", *address["others"]))
+    assert set(count_anomalies(addresses, rounds=40).values()) == {0}
+    assert generate_ids(addresses, 8) == list(range(1, 9))
 
 
 @pytest.mark.slow
@@ -143,7 +158,7 @@ def test_the_example_notebooks_run(lab: Lab) -> None:
     built(lab)
     disk, application = (str(path) for path in sorted((ROOT / "examples").glob("4*.ipynb")))
     lab.book("verify", "--only", disk, "-p", "disk_limit=0").expect(1, "3 of 3 checks failed")
-    lab.book("run", "--only", application, with_endpoint=True).expect(0, "recent heartbeats")
+    lab.book("run", "--only", application).expect(0, "recent heartbeats")
     assert lab.summary()["changes"] == 1
     commands = [command.text for command in read_record(lab.runs[-1]).commands]
     assert any("CREATE USER" in text for text in commands)
@@ -174,7 +189,6 @@ with swarmbook.open_book({lab.file()!r}) as book:
 @pytest.mark.slow
 def test_an_applications_sessions_keep_the_members_equal(lab: Lab) -> None:
     built(lab)
-    lab.book("run", "--only", "20").expect(0)
     # Batches with several connections are not repeatable, so they run in test_application_sql.py.
     assert_sessions_pass(lab, statements=500, seed=1, kinds=["alone", "reports"])
 
@@ -194,6 +208,20 @@ def test_image_contents_are_listed_by_size(lab: Lab) -> None:
     rows = lab.book("images", "--sizes", "--json").expect(0).json
     largest = {row["image"]: row["package or file"] for row in reversed(rows)}
     assert largest["consul"].endswith("/consul") and largest["galera"].startswith("mariadb-")
+
+
+@pytest.mark.slow
+def test_the_addresses_behave_like_one_server_while_the_writers_node_is_off(lab):
+    built(lab)
+    addresses = lab.book("endpoint", "--json").expect(0).json
+    (last,) = generate_ids(addresses, 1)
+    node = addresses["writer"]["member"].removeprefix("galera-")
+    lab.docker.api.kill(lab.machine(node).container)
+    assert not lab.machine(node).running
+    until(lambda: lab.book("endpoint", "--json").json["writer"]["member"] not in ("", f"galera-{node}"))
+    assert set(count_anomalies(addresses, rounds=40).values()) == {0}
+    assert generate_ids(addresses, 4) == list(range(last + 1, last + 5))
+    lab.make("run").expect(0)
 
 
 def test_make_destroy_leaves_nothing(lab: Lab) -> None:

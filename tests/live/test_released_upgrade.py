@@ -7,8 +7,12 @@ from .writer import SQL, ask, written
 
 def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path):
     lab = make_lab(NODES, swarm_managers=1, mariadb_port=SQL)
-    Release(RELEASE, lab, tmp_path).swarmbook("run")
+    release = Release(RELEASE, lab, tmp_path)
+    release.swarmbook("run")
     first_run = lab.runs[-1]
+    for verb in ("plan", "run"):
+        lab.swarmbook(verb, release.file()).refused(2, "with_endpoint: false", "mariadb_sizing: manual")
+    lab.swarmbook("status", release.file()).expect(0, "Every member accepts writes")
     ask(lab, "u1", "CREATE TABLE kept (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_2")
     images = {node: member_image(lab, node) for node in NODES}
     with written(lab, NODES, NODES, pause=0.25):

@@ -19,8 +19,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.files import write_atomic
 from swarmbook.book.book import Book
@@ -31,20 +29,11 @@ from swarmbook.phases.drill.step import result_checks
 from tools.drills.page import render_page, result_rows
 from tools.lab import ROOT, Failed, columns, describe_machine, interrupt, new_lab
 
-_ENDPOINT = {
-    "with_endpoint": True,
-    "endpoint_writer_port": 3307,
-    "endpoint_reader_port": 3308,
-    "mariadb_binlog_days": 1,
-}
-
 
 @contextlib.contextmanager
 def temporary_lab() -> Iterator[Path]:
-    """Build a lab with the endpoint and binary logs, and yield its parameter file."""
+    """Build the default lab, and yield its parameter file."""
     with new_lab(3) as lab:
-        data = {**yaml.safe_load(lab.params.read_text("utf-8")), **_ENDPOINT}
-        lab.params.write_text(yaml.safe_dump(data, sort_keys=False), "utf-8")
         lab.command("run")
         os.environ["SWARMBOOK_HOME"] = str(lab.home)
         yield lab.params

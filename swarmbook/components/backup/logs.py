@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
+from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
 from swarmbook.agent.commit_index import FOLDER, UNLOGGED_FILE
 from swarmbook.model.archive import Span
 from swarmbook.model.gtids import highest_seqno, replicated_gtids
@@ -103,7 +104,8 @@ def _with_client(container: str, script: Script, *, may_fail: bool = False) -> S
         may_fail: If the container has stopped, print no facts instead of failing.
     """
     login = "--user=root" if container else f"--defaults-file={SCHEDULER_LOGIN}"
-    script = sh('q() { mariadb @{login} --batch --skip-column-names "$@"; }\n@!{script}', login=login, script=script)
+    client = ["mariadb", login, NO_SYNC_WAIT_OPTION, "--batch", "--skip-column-names"]
+    script = sh('q() { @{client} "$@"; }\n@!{script}', client=client, script=script)
     if not container:
         return script
     return sh(_IN_CONTAINER_SCRIPT, container=container, script=with_prologue(script), failure=0 if may_fail else 1)

@@ -24,6 +24,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import Secret, mask
@@ -64,16 +65,16 @@ METRICS = "/metrics"
 #: start neither task while it is open.
 _BUSY_PORT = 9300
 _BACKUP_COMMAND = backup_command(sh('--defaults-file=@{login} --target-dir="$TMPDIR/backup"', login=SCHEDULER_LOGIN))
+_CLIENT = ("mariadb", f"--defaults-file={SCHEDULER_LOGIN}", NO_SYNC_WAIT_OPTION)
 _STATE_PROBE = Probe(
     sh(
-        "mariadb --defaults-file=@{login} -BN -e @{sql} 2>&1 | as state",
-        login=SCHEDULER_LOGIN,
+        "@{client} -BN -e @{sql} 2>&1 | as state",
+        client=_CLIENT,
         sql="SELECT @@read_only IN ('0', 'OFF'), VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS "
         "WHERE VARIABLE_NAME IN ('WSREP_CLUSTER_STATE_UUID', 'WSREP_LOCAL_STATE_COMMENT') ORDER BY VARIABLE_NAME",
     ),
     lambda facts: [each.split("\t") for each in facts["state"]],
 )
-_CLIENT = ("mariadb", f"--defaults-file={SCHEDULER_LOGIN}")
 _PROMOTED_PROBE = Probe(
     sh(
         "@{client} -BN -e @{sql} 2>/dev/null | as sources",

@@ -4,6 +4,7 @@ import json
 import shlex
 from collections.abc import Callable, Sequence
 
+from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
 from swarmbook.model.command import Excerpt
 from swarmbook.params import Params
 from swarmbook.ssh.commands import Script, sh, shown_as
@@ -12,7 +13,7 @@ from swarmbook.ssh.probe import Facts, Probe, container_id
 #: The endpoint's roles: the one member that accepts writes, or any Synced member.
 ROLES = ("writer", "reader")
 #: The next command for a cluster that has no endpoint.
-DEPLOY_ENDPOINT = "set with_endpoint: true if it is not set; then: swarmbook run PARAMS"
+DEPLOY_ENDPOINT = "set with_endpoint: true if it is false; then: swarmbook run PARAMS"
 #: The monitoring services: Prometheus, its exporters, and the idle service that keeps Prometheus's image on the managers.
 MONITORING_SERVICES = ("prometheus", "node-exporter", "mysqld-exporter", "image-keeper")
 
@@ -81,7 +82,12 @@ def find_container(service: str, *extra_filters: str) -> Script:
 def client_command(
     *options: str, container: str = "", exec_options: Sequence[str] = (), timeout_s: float = 0
 ) -> Script:
-    """Build the command that starts the ``mariadb`` client as root, in a container or in that of :func:`find_container`."""
+    """Build the command that starts the ``mariadb`` client as root, in a container or in that of :func:`find_container`.
+
+    Its reads do not wait for earlier commits, so that a stalled member still answers.
+    """
+    if not any(option.startswith("--init-command") for option in options):
+        options = (NO_SYNC_WAIT_OPTION, *options)
     target = sh("@{container}", container=container) if container else sh('"$c"')
     # The client would keep running in the container after `docker exec` is killed.
     limit = ["timeout", f"{timeout_s:g}"] if timeout_s else []

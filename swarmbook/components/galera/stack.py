@@ -11,6 +11,7 @@ from swarmbook.base import secrets
 from swarmbook.book.book import Book
 from swarmbook.components.ca_rotation import cas_in_rotation
 from swarmbook.components.galera.data import data_folder, volume_name
+from swarmbook.components.galera.deployed_choices import choices_entry
 from swarmbook.components.galera.members import ROLES, consul_name, endpoint_name, member_name
 from swarmbook.components.galera.replication_source import source_secrets
 from swarmbook.components.galera.scripts import Scripts
@@ -282,6 +283,7 @@ def stack_document(galera_stack: GaleraStack, names: Iterable[str] | None = None
         "secrets": {name: {"external": True} for name in used},
         "configs": configs,
     }
+    stack_file |= choices_entry(params)
     if not params.mariadb_data_path:
         stack_file["volumes"] = {"data": {"external": True, "name": volume_name(params)}}
     return stack_file

@@ -116,6 +116,12 @@ def saved_file(cluster: Cluster, name: str) -> Path:
     return cluster.folder / "stacks" / f"{name}.yaml"
 
 
+def forget_saved_files(cluster: Cluster) -> None:
+    """Delete the copies of all stack files, after the stacks have been removed."""
+    for file in (cluster.folder / "stacks").glob("*.yaml"):
+        file.unlink()
+
+
 def typed_container(stack: str) -> str:
     """Return the shell expression with which a reader finds the stack's container on a node."""
     return f"$(docker ps -qf name=^{stack}_)"

@@ -19,6 +19,7 @@ from swarmbook.components.host.packages import added_packages_probe, packages_to
 from swarmbook.components.host.readiness import run_package_command
 from swarmbook.components.standby.replaced_source import forget_all_successors
 from swarmbook.components.swarm import stack
+from swarmbook.components.swarm.stack import forget_saved_files
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.phases.destroy.commands import REMOVAL_COMMANDS
@@ -184,6 +185,7 @@ class DestroyCluster(Step[Mapping[str, Installation], None]):
         forget_positions(book.cluster)
         book.fleet.each(apply_to_host, list(hosts))
         forget_all_successors(book.cluster)
+        forget_saved_files(book.cluster)
 
     def verify(self, wanted: None, seen: Mapping[str, Installation]) -> list[Check]:
         checks = []

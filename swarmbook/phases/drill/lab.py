@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
+from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import CheckFailed, CommandFailed, EngineUnavailable, OutOfOrder
 from swarmbook.base.sanitize import sanitize_text
@@ -277,7 +278,9 @@ while [ "$(date +%s)" -lt $end ]; do cat /dev/zero 2>/dev/null >> @{folder}/rest
         return self.run(node, self._sql(node, sql))
 
     def _sql(self, node: str, sql: str) -> Script:
-        return self.in_member(node, "mariadb", "-NB", "-D", self.book.params.mariadb_database, "-e", sql)
+        return self.in_member(
+            node, "mariadb", NO_SYNC_WAIT_OPTION, "-NB", "-D", self.book.params.mariadb_database, "-e", sql
+        )
 
     def in_member(self, node: str, *command: str) -> Script:
         """Build the script that runs a command as root in a member's container."""

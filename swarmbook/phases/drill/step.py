@@ -8,6 +8,7 @@ from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.book.display import LivePicture, show_picture
 from swarmbook.book.step import look
+from swarmbook.components.galera.option_files import custom_settings
 from swarmbook.components.workload.run import draw_workload
 from swarmbook.model.checks import Check, CheckTable, Table
 from swarmbook.phases.drill.faults import FAULTS, KEEPS_QUORUM
@@ -70,7 +71,9 @@ def drill(book: Book) -> CheckTable:
     )
     data = json.dumps(asdict(outcome.result), indent=2)
     book.keep_files({"drill.svg": svg + "\n", "drill.json": data + "\n"})
-    return CheckTable([*result_checks(outcome.result, len(book.params.members())), *outcome.checks.checks])
+    allows_stale_reads = "wsrep_sync_wait" in custom_settings(book.params)
+    checks = result_checks(outcome.result, len(book.params.members()), allows_stale_reads=allows_stale_reads)
+    return CheckTable([*checks, *outcome.checks.checks])
 
 
 def drill_chart(outcome: DrillResult) -> str:
@@ -78,10 +81,11 @@ def drill_chart(outcome: DrillResult) -> str:
     return draw_workload(outcome.workload.counters, title=FAULTS[outcome.result.fault].description)
 
 
-def result_checks(result: Result, members: int = 3) -> list[Check]:
+def result_checks(result: Result, members: int = 3, *, allows_stale_reads: bool = False) -> list[Check]:
     """Convert a drill's results to checks.
 
-    A check fails if the fault was not injected, writes paused for too long, or the cluster did not fully recover.
+    A check fails if the fault was not injected, writes paused for too long, a read was stale, or the cluster did not
+    fully recover.
     The pause has no limit if one of two ``members`` is lost, because the other has no quorum until it returns.
     """
     fault = FAULTS[result.fault]
@@ -108,9 +112,9 @@ def result_checks(result: Result, members: int = 3) -> list[Check]:
         Check(
             "application",
             "reads that missed an acknowledged commit",
-            wanted="-",
+            wanted="-" if allows_stale_reads else "none",
             seen=f"{result.stale} of {format_count(result.reads, 'read')}",
-            ok=True,
+            ok=allows_stale_reads or not result.stale,
         ),
         Check(
             "cluster",

@@ -13,6 +13,7 @@ from swarmbook.components.galera.members import member_name, sql_command
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.phases.endpoint.selection import skip_reason
 
 #: Seconds to wait for the running members to elect a new writer.
 _ELECTION_TIMEOUT_S = 20
@@ -37,6 +38,9 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
     """
 
     name = "writer election"
+
+    def _skip_reason(self, book: Book) -> str:
+        return skip_reason(book)
 
     def hosts(self, book: Book) -> int:
         return len(book.params.members())

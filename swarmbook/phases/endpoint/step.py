@@ -27,6 +27,7 @@ from swarmbook.components.swarm.node_labels import labelled_placement
 from swarmbook.model.change import Action, Change
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.phases.endpoint.selection import skip_reason
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.probe import Facts, Probe, line
 
@@ -112,6 +113,9 @@ class DeployEndpoint(StackStep[EndpointState, DesiredStack]):
 
     name = "endpoint"
     empty_state = EndpointState()
+
+    def _skip_reason(self, book: Book) -> str:
+        return skip_reason(book)
 
     def stack_name(self, params: Params) -> str:
         return endpoint_stack(params)

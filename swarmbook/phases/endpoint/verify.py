@@ -21,8 +21,9 @@ from swarmbook.components.galera.members import (
     member_name,
 )
 from swarmbook.components.galera.sql import connect
-from swarmbook.model.checks import CheckTable, equal
+from swarmbook.model.checks import CheckTable, equal, skipped
 from swarmbook.params import Params
+from swarmbook.phases.endpoint.selection import skip_reason
 from swarmbook.ssh.commands import lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, address, line
@@ -96,6 +97,8 @@ def prove(book: Book) -> CheckTable:
 
     Resolves and connects to both names, writes through the writer, and reads through the reader.
     """
+    if reason := skip_reason(book):
+        return skipped("endpoint", reason)
     params = book.params
     agents = _fresh_agent_statuses(book)
     names = book.fleet.each(lambda host: host.ask(resolve_names_probe(params)), book.ready())

@@ -331,7 +331,7 @@ def check_replication(book: Book) -> CheckTable:
             comparison = source_checks(book, compare_now=False)
             return comparison.with_checks([*checks, *comparison.checks])
         writable = _wait_for_writable(cursors, timeout_s)
-        # All members are writable without an endpoint. After notebook 20, only the writer is.
+        # All members are writable without an endpoint. With it, only the writer is.
         writable_check = Check(
             "cluster",
             "writable members",

@@ -73,6 +73,9 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
     def hosts(self, book: Book) -> int:
         return len(book.params.members())
 
+    def _skip_reason(self, book: Book) -> str:
+        return "takeover is no" if book.params.takeover == "no" else ""
+
     def observe(self, book: Book) -> ReplicationPair:
         return observe_pair(book)
 
@@ -159,8 +162,6 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
         )
 
     def verify(self, wanted: DesiredPromotion, seen: ReplicationPair) -> list[Check]:
-        if wanted.method == "no":
-            return [Check("cluster", "promotion", wanted="-", seen="skipped, because takeover is no", ok=True)]
         standby = seen.standby
         row = seen.row
         if row is None or row.enabled:
