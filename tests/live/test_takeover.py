@@ -47,14 +47,19 @@ def both(make_lab, request):
     return both
 
 
+def run_as_root(lab, node, sql, docker_options=""):
+    """Run statements in a member's container. Root can write even on a standby."""
+    member = f"$(docker ps -q --filter label=com.docker.swarm.service.name=galera_{node})"
+    lab.machine(node).sh(f"docker exec {docker_options} {member} mariadb --delimiter=// app -e '{sql}'")
+
+
 @contextlib.contextmanager
 def counting(lab):
     """Update a row of the table `counter` without a pause."""
     write(lab, "CREATE TABLE IF NOT EXISTS counter (id INT PRIMARY KEY, n INT)", "REPLACE INTO counter VALUES (1, 0)")
     node = takes_writes(lab)[0]
     loop = "BEGIN NOT ATOMIC WHILE EXISTS (SELECT 1 FROM counter WHERE id = 1) DO UPDATE counter SET n = n + 1; DO SLEEP(0.01); END WHILE; END//"
-    member = f"$(docker ps -q --filter label=com.docker.swarm.service.name=galera_{node})"
-    lab.machine(node).sh(f"docker exec -d {member} mariadb --delimiter=// app -e '{loop}'")
+    run_as_root(lab, node, loop, "--detach")
     until(lambda: ask(lab, node, "SELECT n FROM counter")[0][0] > 0)
     yield
     before = ask(lab, node, "SELECT n FROM counter")
@@ -71,11 +76,11 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
     source.book("alter", "CREATE INDEX online ON kept (number)", "--max-pause", "0").expect(0, "online index")
     write(source, "INSERT INTO kept VALUES (2)")
     until(lambda: rows(standby, ["s1"]) == [[1, 2]])
-    standby.book("sql", "--root", "DELETE FROM app.kept WHERE number = 2").expect(0)
+    run_as_root(standby, "s1", "DELETE FROM app.kept WHERE number = 2")
     with counting(source):
         refusal = standby.book("standby", "--take-over", "switch", "--yes").refused(1, "table app.kept differs")
     assert "app.counter" not in refusal.output
-    standby.book("sql", "--root", "INSERT INTO app.kept VALUES (2)").expect(0)
+    run_as_root(standby, "s1", "INSERT INTO app.kept VALUES (2)")
     standby.book("standby", "--take-over", "switch", "--yes").expect(0)
     assert (takes_writes(source), takes_writes(standby)) == ([], ["s1"])
     write(standby, "INSERT INTO kept SELECT MAX(number) + 1 FROM kept FORCE INDEX (online)")
@@ -87,7 +92,7 @@ def test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to(both):
     source = both.first
     standby = both.second
     assert "equal at" in standby.book("status").expect(0).out
-    standby.book("sql", "--root", "DELETE FROM app.kept; CREATE TABLE app.extra (id INT PRIMARY KEY)").expect(0)
+    run_as_root(standby, "s1", "DELETE FROM app.kept; CREATE TABLE app.extra (id INT PRIMARY KEY)")
     assert rows(standby, ["s1"]) == [[]]
     with counting(source):
         output = standby.book("verify", "--deep").refused(1, "swarmbook explain standby-differs").output
