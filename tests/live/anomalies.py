@@ -31,6 +31,15 @@ class Pool:
         self._address = address
         self._hosts = itertools.cycle(hosts)
         self.connections = [stack.enter_context(until(self._connect)) for _ in range(_CLIENTS)]
+        self._stack = stack
+
+    def read(self, number, sql):
+        """Query on one connection. Reconnect once, because the endpoint closes the sessions on a member that changes its role."""
+        try:
+            return query(self.connections[number], sql)
+        except pymysql.OperationalError:
+            self.connections[number] = self._stack.enter_context(until(self._connect))
+            return query(self.connections[number], sql)
 
     def _connect(self):
         host, _, port = next(self._hosts).rpartition(":")
@@ -96,11 +105,12 @@ def _shared_locks(writers, rounds):
 
 
 def _stale_reads(writers, readers, rounds):
-    others = itertools.cycle([*readers.connections, *writers.connections[1:]])
+    others = itertools.cycle(itertools.product((readers, writers), range(1, _CLIENTS)))
     stale = 0
     for value in range(1, rounds + 1):
         query(writers.connections[0], "UPDATE anomaly_seat SET n = %s WHERE id = 1", value)
-        stale += query(next(others), "SELECT n FROM anomaly_seat WHERE id = 1") != value
+        pool, number = next(others)
+        stale += pool.read(number, "SELECT n FROM anomaly_seat WHERE id = 1") != value
     return stale
 
 
