@@ -1,11 +1,12 @@
 """Build, verify, query and remove a separate lab. Run this script in your project directory."""
 
 from swarmbook import consul, galera, load_params, open_book, provision, swarm
+from swarmbook.phases import endpoint
 
 MACHINES = (provision.key, provision.machines, provision.install_packages, provision.prepare_disks)
 SWARM = (swarm.configure_firewall, swarm.configure_engines, swarm.build, consul.deploy)
 DATABASE = (swarm.create_overlay, swarm.anchor_overlay, galera.bootstrap, galera.accounts)
-ENDPOINT = (galera.elect_writer, galera.deploy_endpoint)
+ENDPOINT = (endpoint.elect, endpoint.deploy)
 CHECKS = (swarm.check_nodes, consul.check_agents, galera.check_members, galera.check_replication)
 
 # confirm=CANCEL allows the last step to delete this lab and its data.

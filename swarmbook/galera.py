@@ -4,8 +4,7 @@ Every step and query takes the book. The steps, in order:
 
 - ``bootstrap`` starts the members.
 - ``accounts`` creates the declared databases, users and grants, and ``convert`` converts tables to InnoDB on request.
-- ``elect_writer`` makes all members but one read-only, and ``deploy_endpoint`` starts the proxies that find that member.
-- ``check_members``, ``check_replication``, ``check_endpoint`` and ``check_certificates`` verify the cluster.
+- ``check_members``, ``check_replication`` and ``check_certificates`` verify the cluster.
 
 Example:
     >>> from swarmbook import galera, open_book
@@ -21,21 +20,15 @@ from swarmbook.components.galera.counters import COUNTERS, counters_probe
 from swarmbook.components.galera.members import member_name, service_name
 from swarmbook.components.galera.probe import member_probe
 from swarmbook.phases.certificates.galera import check_certificates
-from swarmbook.phases.endpoint import deploy as deploy_endpoint
-from swarmbook.phases.endpoint import elect as elect_writer
-from swarmbook.phases.endpoint import prove as check_endpoint
 from swarmbook.phases.galera import accounts, bootstrap, check_members, check_replication, convert
 
 __all__ = [
     "accounts",
     "bootstrap",
     "check_certificates",
-    "check_endpoint",
     "check_members",
     "check_replication",
     "convert",
-    "deploy_endpoint",
-    "elect_writer",
     "members",
     "status",
     "writer",

@@ -314,7 +314,7 @@ class Params(BaseModel):
     )
     mariadb_version: MariadbSeries = _param(
         "11.8",
-        "01 03 07 11 12 14 15 16 25 26 27 28",
+        "01 03 07 11 12 14 15 16 25 26 27 28 30",
         "MariaDB release series; raising it starts a rolling upgrade; downgrades are refused",
     )
     mariadb_corrections: bool = _param(

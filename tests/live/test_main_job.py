@@ -91,7 +91,9 @@ def test_the_machines_share_the_unpacked_images(lab: Lab) -> None:
         pytest.skip("the images could not be preloaded; keep Docker's data on a file system that supports overlayfs")
     assert not failure, failure
     machine = lab.machine("sw1")
-    layers = machine.sh("readlink -f $(docker image inspect -f '{{.GraphDriver.Data.UpperDir}}' $(docker image ls | awk '/consul|galera/ { print $3 }'))")
+    layers = machine.sh(
+        "readlink -f $(docker image inspect -f '{{.GraphDriver.Data.UpperDir}}' $(docker image ls | awk '/consul|galera/ { print $3 }'))"
+    )
     assert [layer.startswith("/var/lib/lab-images/") for layer in layers.split()] == [True, True]
 
 

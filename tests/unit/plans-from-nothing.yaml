@@ -44,6 +44,7 @@
 - 'sw2: label: node label name=sw2'
 - 'sw3: join-swarm: joined as manager'
 - 'sw3: label: node label name=sw3'
+- 'cluster: swarm-certificate-days: validity of new swarm node certificates set to 1460 days'
 - 'sw1: images: '
 - 'sw2: images: '
 - 'sw3: images: '
@@ -102,3 +103,16 @@
 - 'cluster: create-database: database app created'
 - 'cluster: grant: ALL on app granted to app'
 07 table conversion: []
+07 election:
+- 'cluster: elect: writer election enabled with galera-sw1 as the first writer; other members set to read-only'
+07 endpoint:
+- 'sw1: images: '
+- 'sw2: images: '
+- 'sw3: images: '
+- 'sw1: label: node label galera-endpoint=ready'
+- 'sw2: label: node label galera-endpoint=ready'
+- 'sw3: label: node label galera-endpoint=ready'
+- 'cluster: config: swarm config '
+- 'cluster: config: swarm config '
+- 'cluster: deploy: service galera-endpoint_writer deployed'
+- 'cluster: deploy: service galera-endpoint_reader deployed'

@@ -84,8 +84,8 @@ MISTAKES = {
     "no subnet": ("overlay_subnet: 10.200.0.0/33", 1, "overlay_subnet", ["33", "10.200.0.0/24"]),
     "host bits": ("overlay_subnet: 10.200.0.5/24", 1, "overlay_subnet", ["10.200.0.5/24", "10.200.0.0/24"]),
     "not IPv4": ("overlay_subnet: fd00::/64", 1, "overlay_subnet", ["fd00::/64", "10.200.0.0/24"]),
-    "a small subnet": ("overlay_subnet: 10.200.0.0/29", 1, "overlay_subnet", [" 6 ", " 10 ", "/28"]),
-    "a small subnet for one node": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "overlay_subnet", [" 2 ", " 4 ", "/29"]),
+    "a small subnet": ("overlay_subnet: 10.200.0.0/29", 1, "overlay_subnet", [" 6 ", " 16 ", "/27"]),
+    "a small subnet for one node": ("nodes: [sw1]\nswarm_managers: 1\noverlay_subnet: 10.200.0.0/30", 3, "overlay_subnet", [" 2 ", " 6 ", "/29"]),
     "a port used twice": ("mariadb_port: 8501", 1, "mariadb_port", ["8501", "consul_https_port"]),
     "a swarm port": ("docker_api_port: 2377", 1, "docker_api_port", ["2377", "swarm"]),
     "a Consul port": ("consul_https_port: 8301", 1, "consul_https_port", ["8301", "Consul"]),
@@ -315,7 +315,7 @@ def test_swarm_managers_and_galera_members_are_derived_from_the_node_parameters(
 def test_a_notebook_namespace_supplies_only_declared_parameters() -> None:
     params = params_from_namespace("06", {"overlay_subnet": "10.1.0.0/24", "certificate_days": 0, "anything": object()})
     assert params.overlay_subnet == "10.1.0.0/24"
-    assert params.certificate_days == 365
+    assert params.certificate_days == 1460
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,9 @@ from swarmbook.params import Params, load_params
 from swarmbook.params.server_settings import refused_settings
 from swarmbook.testing.errors import raises
 
+#: Parameters that add no line before the operator's settings.
+BARE = {"with_endpoint": False, "mariadb_binlog_days": 0}
+
 GALERA_CNF = """# as people have it
 [client]
 port = 3307
@@ -31,7 +34,7 @@ quick
 def test_settings_can_be_given_as_a_list_or_as_a_mapping(tmp_path: Path, text: str) -> None:
     file = tmp_path / "lab.yaml"
     file.write_text(f"cluster: lab\nmariadb_settings: {text}\n")
-    params = load_params(file)
+    params = load_params(file).model_copy(update=BARE)
     assert settings_of(params) == "[mariadbd]\ninnodb_buffer_pool_size=128M\nmax_connections=500\nsql-mode=A,B\n"
 
 
@@ -45,7 +48,7 @@ def test_the_binary_log_ids_are_shared_within_a_cluster_and_differ_between_clust
 
 def test_only_the_server_sections_of_an_option_file_are_read(tmp_path: Path) -> None:
     (tmp_path / "my.cnf").write_text(GALERA_CNF)
-    params = Params(mariadb_settings=[f"file:{tmp_path}/my.cnf", "max_connections=77"])
+    params = Params(**BARE, mariadb_settings=[f"file:{tmp_path}/my.cnf", "max_connections=77"])
     assert settings_of(params).splitlines()[2:] == [
         "max_connections=77",
         "innodb-log-file-size=256M",
@@ -73,7 +76,7 @@ def test_settings_that_would_break_the_cluster_are_refused(name: str, tmp_path: 
     assert name in str(caught.value)
     (tmp_path / "my.cnf").write_text(f"[mysqld]\nmax_connections=5\n{name} = 0\n")
     with raises(Code.SETTINGS_REFUSED, "my.cnf, line 3", name):
-        settings_of(Params(mariadb_settings=[f"file:{tmp_path}/my.cnf"]))
+        settings_of(Params(**BARE, mariadb_settings=[f"file:{tmp_path}/my.cnf"]))
 
 
 @pytest.mark.parametrize(
@@ -98,14 +101,16 @@ def test_unsafe_provider_options_are_refused(option):
 
 def test_utf8mb4_is_the_default_unless_the_operator_chooses_a_character_set():
     assert "character_set_server=utf8mb4" in settings_of(Params(), utf8mb4=True)
-    assert "utf8mb4" not in settings_of(Params(mariadb_settings=["collation-server=latin1_bin"]), utf8mb4=True)
+    assert "utf8mb4" not in settings_of(Params(**BARE, mariadb_settings=["collation-server=latin1_bin"]), utf8mb4=True)
 
 
 def test_a_later_setting_overrides_an_earlier_one_even_if_its_name_is_spelled_differently(tmp_path: Path) -> None:
     (tmp_path / "my.cnf").write_text("[mysqld]\nmax-connections=500\n")
     file = f"file:{tmp_path}/my.cnf"
-    assert settings_of(Params(mariadb_settings=[file, "max_connections=77"])).splitlines()[2:] == ["max_connections=77"]
-    assert settings_of(Params(mariadb_settings=["max_connections=77", file])).splitlines()[2:] == [
+    assert settings_of(Params(**BARE, mariadb_settings=[file, "max_connections=77"])).splitlines()[2:] == [
+        "max_connections=77"
+    ]
+    assert settings_of(Params(**BARE, mariadb_settings=["max_connections=77", file])).splitlines()[2:] == [
         "max-connections=500"
     ]
 
@@ -120,9 +125,9 @@ def test_a_duplicate_setting_is_refused() -> None:
 def test_include_directives_are_refused(tmp_path: Path, line: str) -> None:
     (tmp_path / "my.cnf").write_text(f"[mysqld]\n{line}\n")
     with raises(Code.SETTINGS_REFUSED, "my.cnf, line 2"):
-        settings_of(Params(mariadb_settings=[f"file:{tmp_path}/my.cnf"]))
+        settings_of(Params(**BARE, mariadb_settings=[f"file:{tmp_path}/my.cnf"]))
 
 
 def test_a_missing_option_file_is_reported(tmp_path: Path) -> None:
     with raises(Code.FILE_FAILED, "nowhere.cnf"):
-        settings_of(Params(mariadb_settings=[f"file:{tmp_path}/nowhere.cnf"]))
+        settings_of(Params(**BARE, mariadb_settings=[f"file:{tmp_path}/nowhere.cnf"]))

@@ -92,7 +92,7 @@ def test_writer_overlap_counts_simultaneous_writers_but_not_a_handover() -> None
     assert longest_writer_overlap(old) == 0.0 == longest_writer_overlap([])
 
 
-RESULT = Result("kill", 1, "sw1", 2.1, 2.5, 2.7, 9.0, 1000, 4, 0, 1, 3, 500, 0.0, True)
+RESULT = Result("kill", 1, "sw1", 2.1, 2.5, 2.7, 9.0, 1000, 4, 0, 1, 0, 500, 0.0, True)
 
 
 def test_the_results_page_highlights_data_loss() -> None:
@@ -161,3 +161,9 @@ def test_a_drill_waits_for_its_fault_as_long_as_wait_timeout_allows(monkeypatch)
     monkeypatch.setattr("swarmbook.phases.drill.lab.wait_for", lambda *_, timeout_s, **__: timeout_s)
     lab = SimpleNamespace(book=SimpleNamespace(params=Params(wait_timeout=600)), nodes=["sw1"])
     assert DrillLab.until(lab, "the commit is set aside", lambda: (False, "")) == 600
+
+
+def test_a_stale_read_fails_a_drill_unless_the_settings_ask_for_stale_reads():
+    stale = replace(RESULT, stale=1)
+    assert [row.seen for row in result_checks(stale) if not row.ok] == ["1 of 500 reads"]
+    assert all(row.ok for row in result_checks(stale, allows_stale_reads=True))

@@ -20,6 +20,7 @@ from swarmbook.diagnosis.endpoint import role_of
 from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
 from swarmbook.phases.endpoint.election import elect
+from swarmbook.phases.endpoint.selection import skip_reason
 from swarmbook.phases.endpoint.step import desired_endpoint
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
@@ -114,12 +115,14 @@ def test_the_writer_is_taken_from_the_highest_election_term() -> None:
     assert writer_among(SHOP, {"n1": AgentStatus("c", term=5)}) == "", "the role is vacant"
 
 
-def test_a_run_ends_with_phase_20_if_the_endpoint_is_enabled() -> None:
-    wanted = Params(with_endpoint=True)
+@pytest.mark.parametrize(("phase", "is_skipped"), [("07", True), ("08", True), ("20", False)])
+def test_several_writers_skip_the_endpoints_steps_in_the_build(open_book, phase, is_skipped):
+    assert bool(skip_reason(open_book(phase, with_endpoint=False))) == is_skipped
+    assert not skip_reason(open_book(phase))
+
+
+def test_notebook_20_runs_only_on_request() -> None:
     assert selected_notebooks(Params(), None, None, None)[-1] == "08"
-    assert selected_notebooks(wanted, None, None, None)[-2:] == ["08", "20"]
-    assert selected_notebooks(wanted, "07", None, None) == ["07", "08", "20"]
-    assert selected_notebooks(wanted, None, "08", None)[-1] == "08"
     assert selected_notebooks(Params(), None, None, "20") == ["20"]
     assert "20" in PHASES["90"].undoes
 

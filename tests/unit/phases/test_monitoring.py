@@ -95,7 +95,7 @@ def test_prometheus_is_configured_with_all_scrape_jobs() -> None:
     found = yaml.safe_load(prometheus_yml(SHOP))
     jobs = {job["job_name"]: job for job in found["scrape_configs"]}
     assert jobs.pop("alertmanager")["static_configs"] == found["alerting"]["alertmanagers"][0]["static_configs"]
-    assert list(jobs) == ["node", "member", "mysqld", "consul"]
+    assert list(jobs) == ["node", "member", "mysqld", "consul", "endpoint"]
     assert all(job["file_sd_configs"][0]["files"] == [f"/run/watch/{name}.json"] for name, job in jobs.items())
     assert jobs["consul"]["scheme"] == "https" and jobs["consul"]["tls_config"] == {
         "ca_file": "/etc/swarmbook/consul-ca/consul-ca.pem"
@@ -198,7 +198,7 @@ def test_services_that_are_not_running_are_listed() -> None:
 
 def test_enabling_monitoring_adds_notebook_24_to_a_run() -> None:
     assert selected_notebooks(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
-    assert selected_notebooks(Params(with_watch=True, with_endpoint=True), "07", None, None) == ["07", "08", "20", "24"]
+    assert selected_notebooks(Params(with_watch=True), "07", None, None) == ["07", "08", "24"]
     assert selected_notebooks(Params(), None, None, "24") == ["24"]
     assert {"24"} <= set(PHASES["90"].undoes) & set(PHASES["91"].undoes)
 

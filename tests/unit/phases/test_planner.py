@@ -1,5 +1,6 @@
 """Planning applies nothing, leaves the cluster's folder unchanged, and works before any machine exists."""
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -168,12 +169,8 @@ def test_a_complete_deployment_can_be_planned_before_any_machine_exists(
     assert list(reported) == list(wanted)
     for name, lines in wanted.items():
         # The hashes of images and settings depend on their content, so ignore their values.
-        seen = [
-            line.partition("localhost:1/swarmbook/")[0]
-            if "swarmbook/consul:" in line
-            else line.rpartition("galera-settings-")[0] or line
-            for line in reported[name]
-        ]
+        hashed = r"localhost:1/swarmbook/(consul|haproxy):.*|galera-(settings|writer|reader)-.*"
+        seen = [re.sub(hashed, "", line) for line in reported[name]]
         assert seen == lines, name
     assert not any(s.unknown for s in plan.steps)
     assert {s.assumed for s in plan.steps if s.phase > "01"} == {("sw1", "sw2", "sw3")}

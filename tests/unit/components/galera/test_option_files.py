@@ -12,6 +12,9 @@ from swarmbook.params import Params
 from swarmbook.params.server_settings import to_setting_entries
 from swarmbook.testing.errors import raises
 
+#: Parameters that add no line before the operator's settings.
+BARE = {"with_endpoint": False, "mariadb_binlog_days": 0}
+
 READ = {
     "a comment after the group": ("[mysqld] # ours\nmax_connections = 300\n", ["max_connections=300"]),
     "capital letters": ("[MariaDB ]\nmax_connections=300", ["max_connections=300"]),
@@ -40,7 +43,7 @@ REFUSED = {
 
 def params_for(tmp_path: Path, text: str) -> Params:
     (tmp_path / "my.cnf").write_text(text, encoding="latin-1")
-    return Params(mariadb_settings=[f"file:{tmp_path}/my.cnf"])
+    return Params(**BARE, mariadb_settings=[f"file:{tmp_path}/my.cnf"])
 
 
 @pytest.mark.parametrize("case", READ)
@@ -62,11 +65,13 @@ def test_settings_after_64_kib_of_comments_are_read(tmp_path: Path) -> None:
 
 
 def test_socket_and_port_in_the_client_server_group_are_ignored(tmp_path: Path) -> None:
-    assert settings_of(params_for(tmp_path, "[client-server]\nsocket=/run/a\nport=3306\n")) == settings_of(Params())
+    assert settings_of(params_for(tmp_path, "[client-server]\nsocket=/run/a\nport=3306\n")) == settings_of(
+        Params(**BARE)
+    )
 
 
 def test_a_setting_without_a_value_becomes_an_empty_string_or_a_flag() -> None:
-    params = Params(mariadb_settings=to_setting_entries({"sql_mode": "", "slow_query_log": None}))
+    params = Params(**BARE, mariadb_settings=to_setting_entries({"sql_mode": "", "slow_query_log": None}))
     assert settings_of(params).splitlines()[2:] == ["sql_mode=", "slow_query_log"]
 
 

@@ -59,11 +59,12 @@ def settings(galera_stack: GaleraStack, node: str) -> dict[str, str]:
 
 
 def stack(open_book: Callable[..., Book], **params: Any) -> GaleraStack:
+    params |= {"with_endpoint": False, "mariadb_binlog_days": 0}
     return build_stack(open_book("07", **params), machines={"sw1": SMALL, "sw2": SMALL, "sw3": LARGE, "sw4": LARGE})
 
 
-def test_default_sizing_keeps_the_settings_of_existing_clusters(open_book: Callable[..., Book]) -> None:
-    galera_stack = stack(open_book)
+def test_manual_sizing_keeps_the_settings_of_existing_clusters(open_book: Callable[..., Book]) -> None:
+    galera_stack = stack(open_book, mariadb_sizing="manual")
     assert list(galera_stack.settings.values()) == [
         "[mariadbd]\ninnodb_buffer_pool_size=128M\ncharacter_set_server=utf8mb4\n"
     ]

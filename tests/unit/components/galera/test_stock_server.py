@@ -36,7 +36,7 @@ def test_the_stock_server_gets_the_settings_that_keep_members_equal():
         "automatic_sp_privileges": "OFF",
     }
     assert options_of(mariadb_corrections=False).items() >= protections.items()
-    assert not options_of().keys() & protections.keys()
+    assert not options_of(mariadb_binlog_days=0).keys() & protections.keys()
 
 
 @pytest.mark.parametrize(("corrections", "given", "days"), [(True, 0, 0), (False, 0, 1), (False, 7, 7)])

@@ -27,7 +27,7 @@ def assert_valid_stack(document: dict[str, Any]) -> None:
     again = yaml.safe_load(stack.render_file("lab", "x", document))
     assert again == document
     assert re.fullmatch(r"3\.\d+", document["version"])
-    assert set(document) <= {"version", "services", "networks", "secrets", "configs", "volumes"}
+    assert set(document) <= {"version", "services", "networks", "secrets", "configs", "volumes", "x-swarmbook"}
     for service in document["services"].values():
         assert set(service["networks"]) <= set(document["networks"])
         assert {s["source"] for s in service["secrets"]} <= set(document["secrets"])

@@ -13,3 +13,4 @@ changes:
   - {host: sw4, action: label, things: [name=sw4]}
   - {host: sw5, action: join-swarm, things: [worker]}
   - {host: sw5, action: label, things: [name=sw5]}
+  - {host: cluster, action: swarm-certificate-days, things: ["1460"]}

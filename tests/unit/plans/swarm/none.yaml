@@ -9,3 +9,4 @@ changes:
   - {host: sw2, action: label, things: [name=sw2]}
   - {host: sw3, action: join-swarm, things: [manager]}
   - {host: sw3, action: label, things: [name=sw3]}
+  - {host: cluster, action: swarm-certificate-days, things: ["1460"]}
