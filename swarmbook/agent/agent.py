@@ -8,6 +8,7 @@ These threads share the work:
 - Two more threads check the member's progress and its disk (:class:`Watchdog`).
 - One thread compares the members' definitions (:class:`SchemaMonitor`).
 - One thread compares the serving members with DNS (:class:`LostNames`).
+- One thread keeps the binary logs from filling the disk (:mod:`binlog_space`).
 - The last thread polls the other members for their outages and positions (:class:`PeerOutages`).
 
 ``Publisher``, ``WriterTasks`` and ``Watchdog`` hold all the state that the threads share. Everything else belongs to
@@ -27,7 +28,7 @@ import threading
 import time
 from dataclasses import replace
 
-from swarmbook.agent import commit_index, datadir
+from swarmbook.agent import binlog_space, commit_index, datadir
 from swarmbook.agent.client import Client, ServerError, ServerNotListening
 from swarmbook.agent.clock import ClockCheck
 from swarmbook.agent.election import OFFERED, Action, Decision, ElectionRow, ElectionState, MemberId, decide
@@ -331,6 +332,7 @@ def main() -> None:
     threading.excepthook = _exit_on_thread_error
     for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk, agent.publisher.schema_monitor):
         threading.Thread(target=task.run, daemon=True).start()
+    threading.Thread(target=binlog_space.run, daemon=True).start()
     outages = agent.publisher.peer_outages
     threading.Thread(target=outages.run, args=(lambda: agent.writer_tasks.peers,), daemon=True).start()
     lookup = (os.environ["GALERA_PEERS"], os.environ["GALERA_SUBNET"], lambda: outages.synced)

@@ -23,6 +23,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 
+from swarmbook.agent.binlog_space import was_purged_recently
 from swarmbook.agent.http_server import Pollers, Server
 from swarmbook.agent.lost_names import LostNames
 from swarmbook.agent.peer_outages import PeerOutages
@@ -135,6 +136,7 @@ class Publisher:
                 "schema": self.schema_monitor.summary() | vars(self.schema_monitor.findings),
                 "corrections": os.environ.get("GALERA_CORRECTIONS") != "no",
                 "lost_names": self.lost_names.members,
+                "logs_purged": was_purged_recently(),
                 "clock": time.time(),
                 # During a rolling upgrade, members of release 0.1.0 ignore "forks" unless this key is present.
                 "view": None,

@@ -7,6 +7,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from swarmbook.agent.binlog_space import was_purged_recently
 from swarmbook.agent.paths import EVICTED_MARKER, ROOT
 from swarmbook.agent.replica import Replica
 from swarmbook.agent.stalls import Progress
@@ -66,6 +67,7 @@ def metrics(status: Status, writer: bool, reader: bool, fresh: bool, waits_for: 
         "fresh": fresh,
         "diverged_datadirs": len(list(ROOT.glob("forked-*"))),
         "evicted": EVICTED_MARKER.exists(),
+        "logs_purged": was_purged_recently(),
         "connections_exhausted": fresh and status.full,
     }
     if fresh and status.follows:

@@ -173,6 +173,7 @@ class Code(StrEnum):
     SQL_FAILED = "sql-failed"
     NO_ROOM_FOR_TABLES = "no-room-for-tables"
     UNSAFE_DEFINER = "unsafe-definer"
+    BINLOGS_PURGED = "binlogs-purged"
     DEFAULT_CHANGED = "default-changed"
     DIVERGED_DATA = "diverged-data"
     SET_ASIDE_NOT_COMPARED = "set-aside-not-compared"

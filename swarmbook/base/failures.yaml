@@ -664,6 +664,16 @@ member-down:
     Collect the member's log with `swarmbook logs PARAMS NODE`. Then run `swarmbook run PARAMS` to restart Docker and the member. This command does not overwrite the member's data with an empty database.
   test: tests/live/test_build_failures.py::test_a_stopped_member_is_reported_and_started_again
 
+binlogs-purged:
+  title: A member has purged binary logs to free its disk
+  codes: [binlogs-purged]
+  means: The logs used more than half of the disk, or less than a tenth of the disk (at most 8 GiB) was free. The member purged its oldest logs, whether or not the archive and a standby had them. It reports this for an hour.
+  fix: |
+    Run `swarmbook backup PARAMS`, because a point-in-time restore cannot cross a gap in the archive. If a standby has stopped, seed it again, as `docs/standby.md` describes.
+
+    Then enlarge the disk, delete data, or lower `mariadb_binlog_days`. With scheduled backups, `mariadb_binlog_max_mb` purges archived logs earlier.
+  test: tests/live/test_binlog_space.py::test_binary_logs_do_not_fill_the_disk
+
 default-changed:
   title: A default would change an existing cluster
   codes: [default-changed]

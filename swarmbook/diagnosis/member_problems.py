@@ -90,6 +90,12 @@ def _impairment_problems(rows: list[NodeStatus]) -> list[Problem]:
             {row.node: "max_connections reached" for row in rows if row.full},
             f"For help: swarmbook explain {Code.TOO_MANY_CONNECTIONS}",
         ),
+        *node_problems(
+            Code.BINLOGS_PURGED.value,
+            "These members are short of disk space. The archive and a standby may have a gap.",
+            {row.node: "purged binary logs in the last hour, archived or not" for row in rows if row.logs_purged},
+            f"To close the gap: swarmbook backup PARAMS\nFor help: swarmbook explain {Code.BINLOGS_PURGED}",
+        ),
     ]
 
 

@@ -49,6 +49,7 @@ class NodeStatus:
             ``fenced`` until the member accepts writes, and then empty.
         waiting: Why its member cannot continue by itself after an outage; usually empty.
         full: Whether its member refuses clients because it has reached ``max_connections``.
+        logs_purged: Whether its member has purged binary logs in the last hour to free the disk.
         stall: The session or fault on its member that blocks commits; usually empty.
         impairment: The fault or the lag that makes its member unhealthy; usually empty.
         divergence: The objects in which its member differs, or may differ, from the others; usually empty.
@@ -73,6 +74,7 @@ class NodeStatus:
     writer_role: str = ""
     waiting: str = ""
     full: bool = False
+    logs_purged: bool = False
     stall: str = ""
     impairment: str = ""
     divergence: str = ""
@@ -229,6 +231,7 @@ def status(book: Book) -> list[NodeStatus]:
                 writer_role=role_of(agent_status),
                 is_reader=bool(agent_status.term) and agent_status.reader and role_of(agent_status) == "fenced",
                 full=agent_status.full,
+                logs_purged=agent_status.logs_purged,
                 stall=agent_status.stall,
                 impairment=agent_status.impairment,
                 divergence=_describe_divergence(agent_status),

@@ -382,7 +382,10 @@ class Params(BaseModel):
         validate_default=True,
     )
     mariadb_binlog_max_mb: int = _param(
-        0, "11", "size limit for a member's binary logs; unarchived logs are kept regardless; 0: no limit", ge=0
+        0,
+        "11",
+        "size above which the schedulers purge a member's archived binary logs; 0: none; in any case, the logs use at most half of the disk",
+        ge=0,
     )
     mariadb_database: OptionalDatabaseName = _param(
         "app", "07 08 09 14 15 30", "database of the application; created if it is missing"

@@ -280,24 +280,6 @@ def log_sizes_probe(container: str, keep_from: str = "") -> Probe[dict[str, int]
     return Probe(script, read)
 
 
-def first_log_to_keep(sizes: Mapping[str, int], first_unarchived: str, max_bytes: int) -> str:
-    """Return the oldest log to keep so that the logs fit into ``max_bytes``. Unarchived logs are always kept.
-
-    Example:
-        >>> sizes = {"b.000001": 40, "b.000002": 40, "b.000003": 40, "b.000004": 5}
-        >>> [first_log_to_keep(sizes, "b.000003", limit) for limit in (200, 100, 10)]
-        ['b.000001', 'b.000002', 'b.000003']
-        >>> first_log_to_keep(sizes, "expired meanwhile", 10)
-        'b.000001'
-    """
-    remaining = sum(sizes.values())
-    for name, size in sizes.items():
-        if remaining <= max_bytes or name == first_unarchived or first_unarchived not in sizes:
-            break
-        remaining -= size
-    return name
-
-
 def stream_logs_command(folder: str, names: Sequence[str]) -> Script:
     """Build the command that streams a member's logs as a tar archive."""
     return sh("tar --create --file=- --directory @{folder} @{names}", folder=folder, names=names)

@@ -24,6 +24,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from swarmbook.agent.binlog_space import first_log_to_keep
 from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.sanitize import sanitize_text
@@ -39,7 +40,6 @@ from swarmbook.components.backup.logs import (
     Member,
     binlogs_probe,
     cluster_replicated_gtids,
-    first_log_to_keep,
     log_sizes_probe,
     position_probe,
 )

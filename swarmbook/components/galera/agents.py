@@ -61,6 +61,7 @@ class AgentStatus:
         uncompared: Some tables that a schema change may have given different rows on the members.
         lost_names: The serving members whose names do not resolve on this node.
         has_corrections: The member is not a stock server.
+        logs_purged: Binary logs were purged in the last hour to free the disk.
     """
 
     container: str
@@ -81,6 +82,7 @@ class AgentStatus:
     uncompared: tuple[str, ...] = ()
     lost_names: tuple[str, ...] = ()
     has_corrections: bool = True
+    logs_purged: bool = False
 
     @property
     def role(self) -> str:
@@ -144,6 +146,7 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         uncompared=tuple(line(str(name)) for name in schema.get("uncompared", ())),
         lost_names=tuple(name(str(member)) for member in data.get("lost_names", ())),
         has_corrections=data.get("corrections") is not False,
+        logs_purged=data.get("logs_purged") is True,
     )
 
 

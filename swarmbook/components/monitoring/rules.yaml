@@ -135,6 +135,13 @@ groups:
           what: "The member on {{ $labels.node }} has set aside data with transactions that the cluster lacks."
           next: "swarmbook set-aside PARAMS; for help: swarmbook explain diverged-data"
 
+      - alert: BinlogsPurged
+        expr: swarmbook_member_logs_purged == 1
+        labels: {severity: page}
+        annotations:
+          what: "The member on {{ $labels.node }} has purged binary logs to free its disk, so the archive may have a gap."
+          next: "swarmbook backup PARAMS; for help: swarmbook explain binlogs-purged"
+
       # A slow member pauses all others. Applications notice pauses that exceed 20% of the last 30 seconds.
       - alert: GaleraFlowControl
         expr: rate(mysql_global_status_wsrep_flow_control_paused_ns[30s]) / 1e9 > 0.2

@@ -1,0 +1,90 @@
+"""Keep the binary logs from filling the member's disk.
+
+A full disk stops the database, so the oldest logs are purged even if the archive or a standby still needs them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+import time
+from collections.abc import Mapping
+
+from swarmbook.agent.client import Client, ServerError
+from swarmbook.agent.log import log
+from swarmbook.agent.paths import DATA, LOGS_PURGED_MARKER
+
+_INTERVAL_S = 2
+#: How long a purge is reported, in seconds.
+_REPORT_S = 3600
+_MAX_RESERVE_BYTES = 8 << 30
+#: The server does not purge a log that it is sending to a replica.
+_SENDERS_QUERY = "SELECT 'id', ID FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump';"
+
+
+def excess_bytes(logs: int, total: int, free: int) -> int:
+    """Return how many bytes to purge, so that the logs use at most half of the disk and a tenth of it is free.
+
+    Example:
+        >>> excess_bytes(logs=600, total=1000, free=300), excess_bytes(logs=200, total=1000, free=30)
+        (100, 70)
+    """
+    reserve = min(total // 10, _MAX_RESERVE_BYTES)
+    return max(logs - total // 2, reserve - free, 0)
+
+
+def first_log_to_keep(sizes: Mapping[str, int], first_needed: str, max_bytes: int) -> str:
+    """Return the oldest log to keep so that the logs fit into ``max_bytes``. ``first_needed`` is always kept.
+
+    Example:
+        >>> sizes = {"b.000001": 40, "b.000002": 40, "b.000003": 40, "b.000004": 5}
+        >>> [first_log_to_keep(sizes, "b.000003", limit) for limit in (200, 100, 10)]
+        ['b.000001', 'b.000002', 'b.000003']
+        >>> first_log_to_keep(sizes, "expired meanwhile", 10)
+        'b.000001'
+    """
+    remaining = sum(sizes.values())
+    for name, size in sizes.items():
+        if remaining <= max_bytes or name == first_needed or first_needed not in sizes:
+            break
+        remaining -= size
+    return name
+
+
+def was_purged_recently() -> bool:
+    """Tell whether logs were purged before their time in the last hour."""
+    with contextlib.suppress(FileNotFoundError):
+        return time.time() - LOGS_PURGED_MARKER.stat().st_mtime < _REPORT_S
+    return False
+
+
+def _log_sizes() -> dict[str, int]:
+    files = sorted(DATA.glob("binlog.[0-9]*[0-9]"), key=lambda file: int(file.suffix[1:]))
+    return {file.name: file.stat().st_size for file in files}
+
+
+def _purge_if_needed(server: Client) -> None:
+    sizes = _log_sizes()
+    disk = shutil.disk_usage(DATA)
+    excess = excess_bytes(sum(sizes.values()), disk.total, disk.free)
+    if not excess or len(sizes) < 2:
+        return
+    oldest, *_, newest = sizes
+    purge = f"PURGE BINARY LOGS TO '{first_log_to_keep(sizes, newest, sum(sizes.values()) - excess)}';"
+    server.query(purge)
+    if (DATA / oldest).exists():
+        server.query(*(f"KILL {row[1]};" for row in server.query(_SENDERS_QUERY) if row[0] == "id"), purge)
+    if purged := [name for name in sizes if not (DATA / name).exists()]:
+        log(f"the disk is short of space; purged the binary logs {purged[0]} to {purged[-1]}, archived or not")
+        LOGS_PURGED_MARKER.touch()
+
+
+def run() -> None:
+    """Check the disk, and purge logs when needed, for as long as the agent runs."""
+    server = Client()
+    while True:
+        time.sleep(_INTERVAL_S)
+        # The server may be down, or a state transfer may be replacing the files.
+        with contextlib.suppress(ServerError, OSError):
+            _purge_if_needed(server)
+        server.disconnect()

@@ -1,0 +1,36 @@
+"""A default cluster with a small disk, under writes that would fill it with binary logs."""
+
+import pytest
+
+from .conftest import until
+from .writer import ask
+
+pytestmark = pytest.mark.long
+WRITER = 3307
+DISK_MB = 1024
+DATA = "/srv/small"
+
+
+def test_binary_logs_do_not_fill_the_disk(make_lab):
+    lab = make_lab(["b1"], defaults=True, swarm_managers=1, endpoint_writer_port=WRITER, mariadb_data_path=DATA)
+    lab.book("run", "--to", "06").expect(0)
+    machine = lab.machine("b1")
+    machine.sh(f"mkdir -p {DATA} && mount -t tmpfs -o size={DISK_MB}m,mode=755 tmpfs {DATA}")
+    lab.ensure_built()
+    ask(lab, "b1", "CREATE TABLE churn (id INT PRIMARY KEY, v LONGBLOB) SELECT 1 AS id", at=WRITER)
+    lab.book("backup").expect(0)
+
+    def logs_on_disk_mb():
+        return int(
+            machine.sh(
+                f"find {DATA} -name 'binlog.0*' -printf '%s\\n' | awk '{{ n += $1 }} END {{ print int(n / 1048576) }}'"
+            )
+        )
+
+    # Each update logs 16 MB: the old value and the new one.
+    for number in range(2 * DISK_MB // 16):
+        ask(lab, "b1", "UPDATE churn SET v = REPEAT(%s, 2 << 20)", f"{number:04}", at=WRITER)
+    until(lambda: logs_on_disk_mb() <= DISK_MB // 2)
+    assert ask(lab, "b1", "SELECT LEFT(v, 4) FROM churn", at=WRITER) == [(b"0127",)]
+    lab.book("status").expect(1, "swarmbook explain binlogs-purged")
+    assert "gap" in lab.book("archive").output
