@@ -21,6 +21,7 @@ import yaml
 from benchmarks.sampler import Sampler
 from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
 
+#: Earlier releases, which the benchmark compares, lack these by default.
 _ENDPOINT = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308}
 #: Seconds for the members to reach their final timeouts, and seconds of measurement.
 _SETTLE_S, _MEASURE_S = 20, 60

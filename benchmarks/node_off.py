@@ -34,8 +34,7 @@ def main() -> None:
     """Print the seconds of each command."""
     signal.signal(signal.SIGTERM, interrupt)
     with new_lab(3) as lab:
-        params = yaml.safe_load(lab.params.read_text("utf-8")) | {"with_endpoint": True, "mariadb_binlog_days": 1}
-        lab.params.write_text(yaml.safe_dump(params), "utf-8")
+        params = yaml.safe_load(lab.params.read_text("utf-8"))
         first, second, third = params["nodes"]
         lab.run()
         # The first backup also creates the repository.

@@ -49,7 +49,7 @@ from tools.loaded import cpu_load
 
 SCENARIOS = ("roll", "scale", "proxy", "calm")
 _NODES = [f"sw{number}" for number in range(1, 8)]
-_PORTS = {"with_endpoint": True, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308, "mariadb_port": 3306}
+_PORTS = {"endpoint_writer_port": 3307, "endpoint_reader_port": 3308, "mariadb_port": 3306}
 #: Seconds for which the application runs before a change.
 _BEFORE_S = 4.0
 #: Seconds for which the application runs after a change.

@@ -24,10 +24,11 @@ from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
 
 _ROWS = 10_000
 _BACKUP_GB = 0.3
+#: The defaults are stated, because earlier releases had others.
 _PARAMS = {
     "with_endpoint": True,
     "endpoint_writer_port": 3307,
-    "mariadb_binlog_days": 1,
+    "mariadb_binlog_days": 7,
     "mariadb_sizing": "auto",
     "mariadb_password_plugin": "mysql_native_password",
 }

@@ -30,9 +30,7 @@ from swarmbook.ssh.commands import Script, sh
 from tools.lab import Lab, columns, interrupt, new_lab
 
 _SETTINGS = {
-    "with_endpoint": True,
     "endpoint_writer_port": 3307,
-    "mariadb_binlog_days": 1,
     "mariadb_settings": {"max_connections": 2100},
     "backup_keep": "1 last",
     # Keep Docker's data in the machine's volume. The lab's second disk is a loop device, which slows every write.

@@ -40,9 +40,7 @@ from tools.lab import columns, describe_machine, interrupt, new_lab
 
 _WRITER_PORT = 3307
 _PARAMS = {
-    "with_endpoint": True,
     "endpoint_writer_port": _WRITER_PORT,
-    "mariadb_binlog_days": 1,
     "mariadb_buffer_pool": "256M",
     # sysbench's threads fail when they load the ed25519 plugin at the same time.
     "mariadb_password_plugin": "mysql_native_password",

@@ -37,5 +37,9 @@ fi
 by_pip "$lock" && exit
 tested=$(cat "$(dirname "$0")/../.python-version")
 version=$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')
-[ "$version" = "$tested" ] || echo "if a package has no wheel for Python $version yet, use the tested version: make PYTHON=python$tested" >&2
+if [ "$version" != "$tested" ]; then
+    echo "if a package has no wheel for Python $version yet, use the tested version: make PYTHON=python$tested" >&2
+    # make then chooses the interpreter again.
+    rm -f "$1/../.venv/.ready"
+fi
 exit 1

@@ -1,6 +1,6 @@
 """Draw docs/use.svg, the failover chart: an application during a killed writer and a planned switchover.
 
-Usage: python tools/use_picture.py PARAMS     (a running lab with `with_endpoint: true`)
+Usage: python tools/use_picture.py PARAMS     (a running lab)
 
 It injects the faults, verifies the acknowledged commits on every member, and prints the figures. Nothing else should
 run meanwhile.

@@ -885,7 +885,7 @@ standby-of-nothing:
   codes: [standby-of-nothing]
   means: "`standby_of` is empty, or the source cluster is not set up for replication. The source must have been built from this project directory."
   fix: |
-    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_binlog_days`, `mariadb_port` and `with_endpoint: true`. Then run `swarmbook run SOURCE_PARAMS`.
+    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_port`, and do not turn off `mariadb_binlog_days` or `with_endpoint`. Then run `swarmbook run SOURCE_PARAMS`.
   test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
 
 standby-not-seeded:

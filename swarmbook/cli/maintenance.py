@@ -49,9 +49,6 @@ def drill(params: Params, fault: str | None, seed: int | None, route: str | None
     Runs a test workload during the fault (notebook 30). The drill passes if every acknowledged commit exists exactly
     once on every member, and all members recover automatically. For a description of each fault, see
     docs/failure-behaviour.md.
-
-    The drill requires the endpoint, which is the proxy that routes all writes to one member. To deploy the endpoint,
-    set `with_endpoint: true` and run `swarmbook run PARAMS`.
     """
     require_lab(params)
     require_machines(params, "drill")

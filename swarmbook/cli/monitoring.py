@@ -52,7 +52,7 @@ def metrics(params: Params, as_json: bool) -> None:
 def alerts(params: Params, test: bool, as_json: bool, silence: int | None = None) -> None:
     """List the alerts that are firing.
 
-    Each alert includes a description and a suggested command. Requires monitoring. To deploy monitoring, set
+    Each alert includes a description and a suggested command. Requires monitoring. In a lab, set
     `with_watch: true` and run `swarmbook run PARAMS`.
 
     Exits with code 1 if any alert is firing, or if a test alert is not delivered.
@@ -100,7 +100,7 @@ def _set_silence(params: Params, minutes: int, as_json: bool) -> None:
 def prometheus(params: Params) -> None:
     """Forward the Prometheus web UI to a local port over SSH.
 
-    Runs until you press Ctrl-C. Requires monitoring. To deploy monitoring, set `with_watch: true` and run
+    Runs until you press Ctrl-C. Requires monitoring. In a lab, set `with_watch: true` and run
     `swarmbook run PARAMS`.
     """
     require_machines(params, "prometheus")

@@ -41,10 +41,10 @@ _PRINT_INTERVAL_S = 10.0
 def use(params: Params, seconds: int | None, keep: bool, as_json: bool) -> None:
     """Run a test workload and check that no commits were lost.
 
-    The workload simulates money transfers between accounts, as in notebook 09. It connects through the endpoint. To
-    deploy that proxy, set `with_endpoint: true` and run `swarmbook run PARAMS`. You can cause failures, such as killing
-    a member, while the workload runs. Afterwards, the command prints performance figures and checks each member: every
-    acknowledged commit must exist exactly once, and the total balance must be unchanged.
+    The workload simulates money transfers between accounts, as in notebook 09. It connects through the endpoint. You
+    can cause failures, such as killing a member, while the workload runs. Afterwards, the command prints performance
+    figures and checks each member: every acknowledged commit must exist exactly once, and the total balance must be
+    unchanged.
 
     If a check fails, the command keeps the tables and exits with code 1. The workload's log of its commits is stored in
     use/CLUSTER in the project directory.

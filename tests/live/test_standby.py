@@ -56,7 +56,7 @@ class LabPair:
 @pytest.fixture(scope="module")
 def two(make_lab: Callable[..., Lab]) -> LabPair:
     """Two labs with the parameters of the page. The standby also has monitoring."""
-    small: dict[str, Any] = {"swarm_managers": 1, "lab_disk_gb": 4, "wait_timeout": 240}
+    small: dict[str, Any] = {"swarm_managers": 1, "lab_disk_gb": 4, "wait_timeout": 240, "defaults": True}
     near, far = map(yaml.safe_load, re.findall(r"```yaml\n(cluster:.*?)```", PAGE.read_text(), re.DOTALL))
     del near["cluster"], far["cluster"]
     first = make_lab(FIRST, **small, **near)

@@ -124,8 +124,8 @@ def test_a_lost_source_does_not_stay_a_second_writer(both):
     write(source, "INSERT INTO kept VALUES (99)")
     until(lambda: "accepts writes" in source.book("status").output, pause=2)
     for lab in (source, standby):
-        lab.book("status").expect(1, f"swarmbook run {source.file()}")
-        lab.book("verify").refused(1, f"swarmbook run {source.file()}", "swarmbook explain second-writer")
+        lab.book("status").expect(1, "To make it read-only: swarmbook run", source.file())
+        lab.book("verify").refused(1, source.file(), "swarmbook explain second-writer")
 
     source.book("recover").expect(0)
     assert (takes_writes(source), rows(source, ["o1"])) == ([], [[1, 99]])
@@ -142,6 +142,33 @@ def test_a_lost_source_does_not_stay_a_second_writer(both):
     source.book("run").expect(0)
     standby.book("run").expect(0)
     assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
+
+
+@pytest.mark.long
+def test_the_source_stays_the_writer_after_a_drill(both):
+    source = both.first
+    standby = both.second
+
+    def drill():
+        source.machine("o1").stop()
+        standby.book("standby", "--take-over", "lost", "--yes").expect(0)
+        source.machine("o1").start()
+        write(source, "INSERT INTO kept SELECT MAX(number) + 1 FROM kept")
+
+    drill()
+    source.book("backup").expect(0)
+    standby.book("restore", "--of", source.name, "--yes").expect(0)
+    standby.book("standby").expect(0)
+    source.book("run").expect(0)
+    assert (takes_writes(source), takes_writes(standby), rows(standby, ["s1"])) == (["o1"], [], [[1, 2]])
+
+    drill()
+    source.book("run").expect(0)
+    assert takes_writes(source) == []
+    standby.book("cancel", "--yes").expect(0)
+    source.book("standby", "--take-over", "lost", "--yes", standby_of=standby.file()).expect(0)
+    source.book("run").expect(0)
+    assert (takes_writes(source), rows(source, ["o1"])) == (["o1"], [[1, 2, 3]])
 
 
 @pytest.mark.long

@@ -97,8 +97,11 @@ def source_file(cluster: Cluster, params: Params) -> Path:
     return cluster.root / Path(params.standby_of).expanduser()
 
 
-def source_of(book: Book) -> Source | None:
+def source_of(book: Book, *, may_be_deleted: bool = False) -> Source | None:
     """Return the source cluster named by ``standby_of``, or None if this cluster is not a standby.
+
+    Args:
+        may_be_deleted: Accept a source without a cluster folder.
 
     Raises:
         UsageError: The file cannot be read, names this cluster, or names a cluster that cannot be a source.
@@ -127,7 +130,7 @@ def source_of(book: Book) -> Source | None:
             next=f"correct the parameters; then: swarmbook run {shell_quoted(file)}",
             code=Code.STANDBY_OF_NOTHING,
         )
-    if not source.cluster.exists():
+    if not may_be_deleted and not source.cluster.exists():
         raise WorldError(
             f"the source cluster {params.cluster} was not built from this project directory, so the standby has no certificate for it",
             where=str(source.cluster.folder),

@@ -23,6 +23,7 @@ from swarmbook.components.galera.users import Login, logins_probe
 from swarmbook.components.standby.local_writes import declared_account_writes, local_writes_probe
 from swarmbook.components.standby.probe import REPLACED_PREFIX, MemberReplication, SourceRow, standby_member_probe
 from swarmbook.model.gtids import highest_seqno
+from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
 from swarmbook.ssh.hosts import Host
 
@@ -192,7 +193,7 @@ def observe_pair(book: Book) -> ReplicationPair:
         UsageError: ``standby_of`` is not set, or names a cluster that cannot be a source.
         OutOfOrder: The standby is not deployed, or has no writer election.
     """
-    source = source_of(book)
+    source = source_of(book, may_be_deleted=book.phase == PhaseId.STANDBY and book.params.takeover == "lost")
     if source is None:
         raise UsageError(
             "this cluster is not a standby, because standby_of is not set",
@@ -211,6 +212,8 @@ def observe_pair(book: Book) -> ReplicationPair:
             seen=why or "no election",
             next="swarmbook run PARAMS",
         )
+    if not source.cluster.exists():
+        return ReplicationPair(source, standby, source_errors="its cluster directory does not exist")
     with source_book(book, source) as source_side, source_side.asking():
         upstream, why = observe_cluster(source_side, source.domain)
         login = None

@@ -35,8 +35,9 @@ def successor_of(side: Book | Source) -> str:
 
 
 def record_successor(source: Source, successor: str) -> None:
-    """Record in a source's folder that a standby takes over from it."""
-    write_atomic(_file(source), f"{successor}\n")
+    """Record in a source's folder, unless it was deleted, that a standby takes over from it."""
+    if source.cluster.exists():
+        write_atomic(_file(source), f"{successor}\n")
 
 
 def forget_successor(side: Book | Source) -> None:
@@ -44,10 +45,17 @@ def forget_successor(side: Book | Source) -> None:
     _file(side).unlink(missing_ok=True)
 
 
-def forget_all_successors(cluster: Cluster) -> None:
-    """Delete the records of takeovers from all databases of a cluster."""
-    for file in cluster.folder.glob(f"{_FILE_PREFIX}*"):
-        file.unlink()
+def release_source(book: Book, source: Source) -> None:
+    """End a cluster's takeover from a source, because the cluster is a copy of that source again."""
+    if successor_of(source) == owner_of(book):
+        forget_successor(source)
+
+
+def release_all_sources(cluster: Cluster) -> None:
+    """End the takeovers by a cluster whose data has been deleted."""
+    for file in cluster.folder.parent.glob(f"*/{_FILE_PREFIX}*"):
+        if file.read_text("utf-8").startswith(f"{cluster.name}/"):
+            file.unlink()
 
 
 def observe_replacement(book: Book) -> Replacement:
@@ -65,7 +73,9 @@ def fence_replaced_source(book: Book) -> None:
         return
     if not state.is_fenced:
         write_source_row(book, state, SourceRow(REPLACED_PREFIX + successor_of(book)))
-    wait_until_read_only(book)
+    # A new cluster becomes read-only with its election, which comes later.
+    if any(agent.term for agent in state.agents.values()):
+        wait_until_read_only(book)
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,7 @@ from swarmbook.components.host.disk_probe import second_disk_probe
 from swarmbook.components.host.distros import ALL_ENGINE_PACKAGES
 from swarmbook.components.host.packages import added_packages_probe, packages_to_keep, removable_packages_probe
 from swarmbook.components.host.readiness import run_package_command
-from swarmbook.components.standby.replaced_source import forget_all_successors
+from swarmbook.components.standby.replaced_source import release_all_sources
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.stack import forget_saved_files
 from swarmbook.model.change import Action, Change, by_host, refuse_unknown
@@ -184,7 +184,7 @@ class DestroyCluster(Step[Mapping[str, Installation], None]):
 
         forget_positions(book.cluster)
         book.fleet.each(apply_to_host, list(hosts))
-        forget_all_successors(book.cluster)
+        release_all_sources(book.cluster)
         forget_saved_files(book.cluster)
 
     def verify(self, wanted: None, seen: Mapping[str, Installation]) -> list[Check]:

@@ -27,6 +27,7 @@ from swarmbook.components.galera.set_aside import set_aside_on_machines
 from swarmbook.components.host.distros import guess_release, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE
 from swarmbook.components.images.delivery import build_and_test, check_lab_images, needs_first_build
+from swarmbook.components.standby.replaced_source import release_all_sources
 from swarmbook.images.builder import require_builder
 from swarmbook.model.change import NEW_NODE, Action, Change, Todo, Word
 from swarmbook.model.checks import Check, CheckTable, Table, equal
@@ -440,6 +441,7 @@ class CancelMachines(Step[tuple[str, ...], None]):
             )
         provider_for(book).destroy()
         book.close()
+        release_all_sources(book.cluster)
         book.cluster.remove()
 
     def verify(self, wanted: None, seen: tuple[str, ...]) -> list[Check]:

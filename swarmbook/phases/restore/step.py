@@ -28,10 +28,12 @@ from swarmbook.components.backup.restic import Contents
 from swarmbook.components.galera.data import create_folder_command, data_folder
 from swarmbook.components.galera.members import running_containers_probe, service_name
 from swarmbook.components.galera.probe import member_probe
+from swarmbook.components.galera.replication_source import Source as StandbySource
 from swarmbook.components.galera.replication_source import source_of
 from swarmbook.components.galera.source_connection import require_source_connection
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import require_swarm
+from swarmbook.components.standby.replaced_source import release_source
 from swarmbook.components.swarm import stack
 from swarmbook.model.archive import Segment
 from swarmbook.model.change import Action, Change, Todo, Word
@@ -179,6 +181,10 @@ class Restore(Step[RestoreState, DesiredRestore]):
             services=tuple(service_name(params, node) for node in specs),
             without_image=tuple(without_image),
         )
+
+    def _conclude(self, book: Book) -> None:
+        if source := _restored_source(book):
+            release_source(book, source)
 
     def want(self, book: Book, seen: RestoreState) -> DesiredRestore:
         return DesiredRestore(book.params, restored_owner(book), data_folder(book.params), image_of(book, "galera"))
@@ -395,9 +401,14 @@ def _require_skipped_members_gone(book: Book, members: list[str]) -> None:
 
 def _require_connection_to_restored_source(book: Book) -> None:
     """Refuse to replace a standby's data with its source's backup if replication could not start afterwards."""
-    source = source_of(book) if book.params.restore_cluster else None
-    if source is not None and source.params.cluster == book.params.restore_cluster:
+    if source := _restored_source(book):
         require_source_connection(book, source)
+
+
+def _restored_source(book: Book) -> StandbySource | None:
+    """Return a standby's source if the restored backup is the source's."""
+    source = source_of(book) if book.params.restore_cluster else None
+    return source if source is not None and source.params.cluster == book.params.restore_cluster else None
 
 
 def _is_restore_complete(seen: RestoreState, mark: str) -> bool:

@@ -8,7 +8,6 @@ from swarmbook.base.text import format_count, shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
-from swarmbook.components.backup.repository import owner_of
 from swarmbook.components.galera.members import member_name, sql_command
 from swarmbook.components.galera.replication_source import gtid_domain_id, replication_login, source_book
 from swarmbook.components.galera.source_connection import require_source_connection
@@ -22,7 +21,7 @@ from swarmbook.components.standby.pair import (
     write_source_row,
 )
 from swarmbook.components.standby.probe import SourceRow, gtids_without_domains
-from swarmbook.components.standby.replaced_source import forget_successor, successor_of
+from swarmbook.components.standby.replaced_source import forget_successor, release_source
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.gtids import highest_seqno
@@ -185,8 +184,7 @@ class StartReplication(Step[ReplicationPair, DesiredReplication]):
                 write_source_row(book, seen.standby, row)
                 # An earlier takeover in either direction has ended.
                 forget_successor(book)
-                if successor_of(seen.source) == owner_of(book):
-                    forget_successor(seen.source)
+                release_source(book, seen.source)
         self._wait_until_replicating(book, wanted)
 
     def _wait_until_replicating(self, book: Book, wanted: DesiredReplication) -> None:

@@ -47,7 +47,7 @@ class DesiredPromotion:
 
     Args:
         last_comparison: The last comparison of the standby with its source.
-        is_recorded: One of the clusters' folders records a takeover.
+        is_recorded: One of the clusters' folders records a takeover, or the source has no folder.
     """
 
     params: Params
@@ -85,7 +85,7 @@ class TakeOver(Step[ReplicationPair, DesiredPromotion]):
             method=book.params.takeover,
             standby_name=f"{book.cluster.name}/{book.params.mariadb_cluster_name}",
             last_comparison=read_comparison(book, seen.standby),
-            is_recorded=bool(successor_of(seen.source) or successor_of(book)),
+            is_recorded=bool(successor_of(seen.source) or successor_of(book)) or not seen.source.cluster.exists(),
         )
 
     def plan(self, wanted: DesiredPromotion, seen: ReplicationPair) -> list[Change]:

@@ -86,7 +86,9 @@ def test_a_supported_environment_is_kept_without_a_python_on_the_path(clone, ver
 @pytest.mark.parametrize(("version", "is_named"), [("3.15", False), ("3.99", True)])
 def test_a_failed_installation_on_a_later_python_names_the_tested_one(clone, version, is_named):
     install_python(clone / ".venv/bin/python", version)
+    (clone / ".venv/.ready").touch()
     (clone / "lock.txt").write_text("no such requirement\n")
     done = run(clone, "tools/install.sh", "--pip", ".venv", "lock.txt")
     assert done.returncode == 1
     assert ("make PYTHON=python3.15" in done.stderr) == is_named
+    assert (clone / ".venv/.ready").exists() != is_named
