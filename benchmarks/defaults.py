@@ -7,6 +7,7 @@ cluster's writer and reader ports, with and without ``wsrep_sync_wait``, in shor
 """
 
 import argparse
+import os
 import signal
 
 from benchmarks.operate import parse_transaction_rate
@@ -35,8 +36,9 @@ def _build_seconds(params: dict[str, object]) -> float:
 
 def _throughput_rows(lab: Lab) -> list[list[str]]:
     # sysbench's threads fail when they load the ed25519 plugin at the same time.
-    lab.update_params(mariadb_password_plugin="mysql_native_password")
+    lab.update_params(mariadb_password_plugin="mysql_native_password")  # noqa: S106 - a plugin
     lab.command("run")
+    os.environ["SWARMBOOK_HOME"] = str(lab.home)
     write_client_files(lab)
     sysbench(lab.home, _ROWS, "prepare")
     rows = []
