@@ -6,7 +6,7 @@ A full disk stops the database, so the oldest logs are purged even if the archiv
 from __future__ import annotations
 
 import contextlib
-import shutil
+import os
 import time
 from collections.abc import Mapping
 
@@ -65,8 +65,8 @@ def _log_sizes() -> dict[str, int]:
 
 def _purge_if_needed(server: Client) -> None:
     sizes = _log_sizes()
-    disk = shutil.disk_usage(DATA)
-    excess = excess_bytes(sum(sizes.values()), disk.total, disk.free)
+    disk = os.statvfs(DATA)
+    excess = excess_bytes(sum(sizes.values()), disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize)
     if not excess or len(sizes) < 2:
         return
     oldest, *_, newest = sizes
