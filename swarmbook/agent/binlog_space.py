@@ -14,7 +14,7 @@ from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, LOGS_PURGED_MARKER
 
-_INTERVAL_S = 2
+_INTERVAL_S = 0.5
 #: How long a purge is reported, in seconds.
 _REPORT_S = 3600
 _MAX_RESERVE_BYTES = 8 << 30
@@ -64,19 +64,28 @@ def _log_sizes() -> dict[str, int]:
 
 
 def _purge_if_needed(server: Client) -> None:
-    sizes = _log_sizes()
     disk = os.statvfs(DATA)
-    excess = excess_bytes(sum(sizes.values()), disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize)
+    total = disk.f_blocks * disk.f_frsize
+    free = disk.f_bavail * disk.f_frsize
+    if free > total // 2:
+        return
+    sizes = _log_sizes()
+    logs = sum(sizes.values())
+    excess = excess_bytes(logs, total, free)
     if not excess or len(sizes) < 2:
         return
-    oldest, *_, newest = sizes
-    purge = f"PURGE BINARY LOGS TO '{first_log_to_keep(sizes, newest, sum(sizes.values()) - excess)}';"
-    server.query(purge)
-    if (DATA / oldest).exists():
-        server.query(*(f"KILL {row[1]};" for row in server.query(_SENDERS_QUERY) if row[0] == "id"), purge)
-    if purged := [name for name in sizes if not (DATA / name).exists()]:
-        log(f"the disk is short of space; purged the binary logs {purged[0]} to {purged[-1]}, archived or not")
-        LOGS_PURGED_MARKER.touch()
+    names = list(sizes)
+    first_kept = first_log_to_keep(sizes, names[-1], logs - excess)
+    log(f"the disk is short of space; purging the binary logs before {first_kept}, archived or not")
+    LOGS_PURGED_MARKER.touch()
+    # Delete the files first, because a server that waits for disk space cannot purge. Crash recovery may need the
+    # log before the newest, so only the server removes that log.
+    for name in names[: min(names.index(first_kept), len(names) - 2)]:
+        (DATA / name).unlink(missing_ok=True)
+    senders = [row[1] for row in server.query(_SENDERS_QUERY) if row[0] == "id"]
+    server.query(f"PURGE BINARY LOGS TO '{first_kept}';")
+    if server.query("SHOW BINARY LOGS;")[0][0] != first_kept:
+        server.query(*(f"KILL {sender};" for sender in senders), f"PURGE BINARY LOGS TO '{first_kept}';")
 
 
 def run() -> None:

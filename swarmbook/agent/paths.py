@@ -14,7 +14,7 @@ SERVER_STATUS = DATA / "wsrep_status.json"
 #: Holds the time at which the member was last evicted because of a schema change. Only an operator deletes this file.
 EVICTED_MARKER = ROOT / "evicted"
 #: Its timestamp is the last time at which binary logs were purged to free the disk.
-LOGS_PURGED_MARKER = ROOT / "logs-purged"
+LOGS_PURGED_MARKER = DATA / "logs-purged"
 #: The name of a datadir that was set aside, as a format for the time in UTC.
 SET_ASIDE_NAME_FORMAT = "forked-%Y%m%dT%H%M%SZ"
 #: Holds the reason why the datadir was set aside, and moves with the datadir.
