@@ -77,6 +77,8 @@ binlog_format = ROW
 wsrep_slave_threads = 2
 # A read waits for every commit that was acknowledged before it began
 wsrep_sync_wait = 1
+# The exporter must also get answers from a stalled member, and cannot set the variable itself
+init_connect = "SET SESSION wsrep_sync_wait = IF(CURRENT_USER() = 'swarmbook_watch@%', 0, @@wsrep_sync_wait)"
 {provider}
 ssl_ca = {tls}/client_ca.pem
 ssl_cert = {tls}/server_cert.pem

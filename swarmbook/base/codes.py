@@ -174,6 +174,7 @@ class Code(StrEnum):
     NO_ROOM_FOR_TABLES = "no-room-for-tables"
     UNSAFE_DEFINER = "unsafe-definer"
     BINLOGS_PURGED = "binlogs-purged"
+    CACHED_SEQUENCE = "cached-sequence"
     DEFAULT_CHANGED = "default-changed"
     DIVERGED_DATA = "diverged-data"
     SET_ASIDE_NOT_COMPARED = "set-aside-not-compared"

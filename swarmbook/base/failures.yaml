@@ -674,6 +674,14 @@ binlogs-purged:
     Then enlarge the disk, delete data, or lower `mariadb_binlog_days`. With scheduled backups, `mariadb_binlog_max_mb` purges archived logs earlier.
   test: tests/live/test_binlog_space.py::test_binary_logs_do_not_fill_the_disk
 
+cached-sequence:
+  title: A sequence has a cache
+  codes: [cached-sequence]
+  means: After a `ROLLBACK`, only the writer knows which values it has reserved, so the next writer can give them again.
+  fix: |
+    On the writer, read `SELECT next_not_cached_value FROM NAME`. Then run `ALTER SEQUENCE NAME INCREMENT BY 1 NOCACHE RESTART WITH VALUE`, with that value.
+  test: tests/live/test_main_job.py::test_a_cached_sequence_is_refused_and_an_existing_one_is_reported
+
 default-changed:
   title: A default would change an existing cluster
   codes: [default-changed]

@@ -142,9 +142,16 @@ def count_anomalies(addresses, rounds):
 
 
 def generate_ids(addresses, count):
-    """Insert rows at the writer, and return their IDs from AUTO_INCREMENT."""
+    """Insert rows at the writer, and return their IDs from AUTO_INCREMENT. A sequence must give the same IDs."""
     with contextlib.ExitStack() as stack:
         writers = Pool(addresses["writer"], stack)
-        query(writers.connections[0], "CREATE TABLE IF NOT EXISTS anomaly_id (id SERIAL PRIMARY KEY)")
+        first = writers.connections[0]
+        query(first, "CREATE SEQUENCE IF NOT EXISTS anomaly_number NOCACHE")
+        query(
+            first,
+            "CREATE TABLE IF NOT EXISTS anomaly_id (id SERIAL PRIMARY KEY, n INT DEFAULT NEXTVAL(anomaly_number))",
+        )
         clients = itertools.islice(itertools.cycle(writers.connections), count)
-        return [query(client, "INSERT INTO anomaly_id VALUES () RETURNING id") for client in clients]
+        ids = [query(client, "INSERT INTO anomaly_id VALUES () RETURNING id") for client in clients]
+        assert query(first, "SELECT COUNT(*) FROM anomaly_id WHERE id <> n") == 0
+        return ids

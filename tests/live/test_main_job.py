@@ -132,6 +132,19 @@ def test_the_printed_addresses_behave_like_one_server(lab):
 
 
 @pytest.mark.slow
+def test_a_cached_sequence_is_refused_and_an_existing_one_is_reported(lab):
+    built(lab)
+    lab.book("sql", "CREATE SEQUENCE cached INCREMENT BY 0").expect(1, "Use NOCACHE")
+    # A sequence's only row holds its options.
+    give_cache = (
+        "CREATE SEQUENCE cached INCREMENT BY 0 CACHE 0; INSERT INTO cached VALUES (1, 1, 9999, 1, 0, 1000, 0, 0)"
+    )
+    lab.book("sql", give_cache).expect(0)
+    lab.book("verify", "--only", "08").expect(1, "app.cached", "swarmbook explain cached-sequence")
+    lab.book("sql", "ALTER SEQUENCE cached INCREMENT BY 1 NOCACHE RESTART WITH 1001; DROP SEQUENCE cached").expect(0)
+
+
+@pytest.mark.slow
 def test_the_endpoint_and_application_notebooks_run(lab: Lab) -> None:
     """The documentation site shows the runs of these three notebooks, in addition to the first run."""
     built(lab)

@@ -5,6 +5,12 @@
 #   tests                SUITE.TEST, or SUITE.TEST,COMBINATION for one combination of a test.
 
 - page: docs/schema.md
+  quote: "A sequence with `INCREMENT BY 0` and a cache, whose values could repeat after a failover"
+  tests:
+    - galera.galera_sequences
+    - galera.galera_sequences_transaction
+
+- page: docs/schema.md
   quote: "`CREATE TABLE` uses InnoDB even if you specify MyISAM or Aria."
   only_prefer_innodb: true
   tests:
@@ -26,7 +32,6 @@
     - galera.galera_myisam_autocommit
     - galera.galera_myisam_transactions
     - galera.galera_partitioned_tables
-    - galera.galera_sequences
     - galera.galera_strict_require_innodb
     - galera.galera_strict_require_primary_key
     - galera.galera_var_replicate_aria_off

@@ -24,6 +24,7 @@ from swarmbook.components.galera.lost_names import find_lost_names, lost_name_ch
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.replication_source import replication_source_probe
+from swarmbook.components.galera.sequences import cached_sequences_probe, check_sequences
 from swarmbook.components.galera.sql import address_of, connect
 from swarmbook.components.galera.tables import check_replicated, unsafe_tables_probe
 from swarmbook.components.standby.checks import source_checks
@@ -170,6 +171,8 @@ def check_members(book: Book) -> CheckTable:
     tables = book.fleet[members[0]].ask(unsafe_tables_probe(service_name(book.params, members[0])))
     writers = [name for name, report in reports.items() if report.writable]
     rows.append(check_replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
+    sequences = book.fleet[members[0]].ask(cached_sequences_probe(service_name(book.params, members[0])), quiet=True)
+    rows.append(check_sequences(sequences))
     definers = book.fleet[members[0]].ask(unsafe_definers_probe(service_name(book.params, members[0])), quiet=True)
     rows += definer_checks(definers, has_read_only_member=len(writers) < min(len(members), 2))
     rows += check_events(

@@ -54,6 +54,16 @@ static int reads_utf8_differently(MYSQL_THD thd)
          !strstr(value_of(thd, VARIABLE("old_mode"), KEYWORDS, SHOW_OPT_GLOBAL).text, "UTF8_IS_UTF8MB3");
 }
 
+/* The server accepts a cache only with INCREMENT BY 0. After a ROLLBACK, only this member knows which values it has reserved. */
+static int caches_sequence(const query *q, const statement *s)
+{
+  token size;
+  if (!is(s->object, "SEQUENCE") || !has_token(q, s->object, "INCREMENT") || has_token(q, s->object, "NOCACHE")) return 0;
+  if (is_empty(size = find_outer(q, s->object, "CACHE"))) return 1;
+  if (is(size = after(q, size), "=")) size = after(q, size);
+  return !is(size, "0");
+}
+
 /* Returns the reason for refusing a statement whatever the rows of its table, with the safe form, or NULL. */
 static const char *find_refusal(const change *c)
 {
@@ -78,6 +88,8 @@ static const char *find_refusal(const change *c)
     return "they ignore this session's default_storage_engine. Add ENGINE=InnoDB";
   if (reads_utf8_differently(c->thd) && names_utf8(q, s))
     return "they ignore this session's old_mode when they read 'utf8'. Write utf8mb3 or utf8mb4";
+  if (!is_replication_thread(c->thd) && caches_sequence(q, s))
+    return "they could give a cached value again after a failover. Use NOCACHE";
   if (is(s->object, "EVENT") && has_member_schedule(q, s))
     return "each would compute its own schedule. Use constants and NOW()";
   if (IS_ANY(s->object, "TABLE", "VIEW") && has_token(q, s->object, "?"))

@@ -1,0 +1,28 @@
+"""Find the sequences with a cache, which can give a value twice after a failover."""
+
+from swarmbook.agent.system_databases import holds_data_sql
+from swarmbook.base.codes import Code
+from swarmbook.components.galera.digest_sql import QUOTED_TABLE
+from swarmbook.components.galera.members import query_probe
+from swarmbook.model.checks import Check
+from swarmbook.ssh.probe import Probe, line
+
+# A sequence stores its options in its only row.
+_QUERY = f"""SET SESSION sql_mode = '', group_concat_max_len = 16777216;
+SELECT IFNULL(GROUP_CONCAT('SELECT JSON_ARRAY(_utf8mb4 0x', HEX(CONCAT(t.db, '.', t.name)), ') FROM ', {QUOTED_TABLE},
+    ' WHERE cache_size > 1' SEPARATOR ' UNION ALL '), 'DO 0') INTO @query
+  FROM (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
+        WHERE TABLE_TYPE = 'SEQUENCE' AND {holds_data_sql("TABLE_SCHEMA")}) t;
+EXECUTE IMMEDIATE @query"""  # noqa: S608 - constants
+
+
+def cached_sequences_probe(service: str) -> Probe[tuple[str, ...] | None]:
+    """Build a probe for the names of the sequences with a cache. The probe returns None if the member is down."""
+    return query_probe(service, _QUERY, lambda name: line(str(name)))
+
+
+def check_sequences(cached: tuple[str, ...] | None) -> Check:
+    """Check that no sequence has a cache."""
+    actual = "no member responded" if cached is None else ", ".join(cached) or "none"
+    code = Code.CACHED_SEQUENCE if cached else Code.CHECK_FAILED
+    return Check("cluster", "sequences with a cache", wanted="none", seen=actual, ok=cached == (), code=code)
