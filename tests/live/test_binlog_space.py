@@ -11,8 +11,12 @@ DISK_MB = 1024
 DATA = "/srv/small"
 
 
-def test_binary_logs_do_not_fill_the_disk(make_lab):
-    lab = make_lab(["b1"], defaults=True, swarm_managers=1, endpoint_writer_port=WRITER, mariadb_data_path=DATA)
+@pytest.fixture
+def lab(make_lab):
+    return make_lab(["b1"], defaults=True, swarm_managers=1, endpoint_writer_port=WRITER, mariadb_data_path=DATA)
+
+
+def test_binary_logs_do_not_fill_the_disk(lab):
     lab.book("run", "--to", "06").expect(0)
     machine = lab.machine("b1")
     machine.sh(f"mkdir -p {DATA} && mount -t tmpfs -o size={DISK_MB}m,mode=755 tmpfs {DATA}")
