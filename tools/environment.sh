@@ -21,7 +21,8 @@ for python in "${requested:-python3}" "${requested:-python$oldest}"; do
         echo "$python lacks venv: apt-get install python$version-venv"
         exit 2
     fi
-    exec "$python" -m venv --clear "$environment"
+    "$python" -m venv --clear "$environment"
+    exit
 done
 echo "swarmbook needs Python $oldest or newer${requested:+, which $requested is not}: install it, for example with \`uv python install $oldest\`, or run make PYTHON=/path/to/python$oldest"
 exit 2

@@ -17,6 +17,8 @@ from swarmbook.agent.paths import DATA, LOGS_PURGED_MARKER
 _INTERVAL_S = 0.5
 #: How long a purge is reported, in seconds.
 _REPORT_S = 3600
+#: Galera aborts unless it can allocate 128 MiB at once for a large transaction.
+_MIN_RESERVE_BYTES = 512 << 20
 _MAX_RESERVE_BYTES = 8 << 30
 #: The server does not purge a log that it is sending to a replica.
 _SENDERS_QUERY = "SELECT 'id', ID FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump';"
@@ -26,10 +28,11 @@ def excess_bytes(logs: int, total: int, free: int) -> int:
     """Return how many bytes to purge, so that the logs use at most half of the disk and a tenth of it is free.
 
     Example:
-        >>> excess_bytes(logs=600, total=1000, free=300), excess_bytes(logs=200, total=1000, free=30)
-        (100, 70)
+        >>> gib = 1 << 30
+        >>> [excess_bytes(logs * gib, 20 * gib, free * gib) // gib for logs, free in ((13, 5), (4, 1), (9, 3))]
+        [3, 1, 0]
     """
-    reserve = min(total // 10, _MAX_RESERVE_BYTES)
+    reserve = min(max(total // 10, _MIN_RESERVE_BYTES), _MAX_RESERVE_BYTES)
     return max(logs - total // 2, reserve - free, 0)
 
 

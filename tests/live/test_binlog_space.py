@@ -7,7 +7,7 @@ from .writer import ask
 
 pytestmark = pytest.mark.long
 WRITER = 3307
-DISK_MB = 1024
+DISK_MB = 2048
 DATA = "/srv/small"
 
 
@@ -35,6 +35,6 @@ def test_binary_logs_do_not_fill_the_disk(lab):
     for number in range(2 * DISK_MB // 16):
         ask(lab, "b1", "UPDATE churn SET v = REPEAT(%s, 2 << 20)", f"{number:04}", at=WRITER)
     until(lambda: logs_on_disk_mb() <= DISK_MB // 2)
-    assert ask(lab, "b1", "SELECT LEFT(v, 4) FROM churn", at=WRITER) == [(b"0127",)]
+    assert ask(lab, "b1", "SELECT LEFT(v, 4) FROM churn", at=WRITER) == [(b"0255",)]
     lab.book("status").expect(1, "swarmbook explain binlogs-purged")
     assert "gap" in lab.book("archive").output
