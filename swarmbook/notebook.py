@@ -47,6 +47,7 @@ from swarmbook.params.standalone import (
 from swarmbook.params.user_notebooks import notebook_values, read_user_notebook, stored_values
 from swarmbook.render.widgets import is_interactive_kernel
 from swarmbook.state.active_params import active_params
+lazy from swarmbook.components.galera.deployed_choices import with_deployed_choices
 lazy from swarmbook.diagnosis import board
 lazy from swarmbook.model.results import NotebookJob
 lazy from swarmbook.runner.interactive import InteractiveRecord
@@ -87,7 +88,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
             raise UsageError("open_book needs the notebook's variables", next=f'open_book("{phase}", globals())')
         params = phase if isinstance(phase, Params) else load_params(os.fspath(phase))
         register_references(params.model_dump())
-        book = Book("", params)
+        book = Book("", with_deployed_choices(params))
         book.checks_only = book.leaves_out_changes = bool(_verified_books)
         _other_transcripts.add(book.transcript)
         for record in _active_records:
@@ -120,6 +121,9 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if own is None:
             params = params_from_namespace(phase, namespace, saved)
             changed = changed_in(phase, namespace)
+            if saved is None and not headless:
+                params.model_fields_set.intersection_update({"cluster", *changed, *_injected_names(namespace)})
+                params = settle_choices(params, [phase])
         else:
             params, changed = _user_notebook_params(
                 own, namespace=namespace, saved=saved, injected=injected if headless else None, interactive=interactive
@@ -152,6 +156,12 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if not headless:
             _start_record(path, book, params, interactive)
     return book
+
+
+def _injected_names(namespace: Mapping[str, Any]) -> list[str]:
+    """List the parameters that plain papermill has set, from the kernel's history of cells."""
+    cells = (cell for cell in namespace.get("In", ()) if cell.startswith("# Parameters\n"))
+    return [name for cell in cells for name in re.findall(r"^(\w+) = ", cell, re.MULTILINE)]
 
 
 def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:

@@ -14,8 +14,8 @@ These threads share the work:
 ``Publisher``, ``WriterTasks`` and ``Watchdog`` hold all the state that the threads share. Everything else belongs to
 the control loop, including its connection: a persistent ``mariadb`` client on the Unix socket.
 
-Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_NETWORK, GALERA_EVENTS, GALERA_PEERS, GALERA_SUBNET. On SIGTERM, a
-writer hands over before the agent exits.
+Environment: GALERA_CLUSTER, GALERA_MEMBER, GALERA_NETWORK, GALERA_EVENTS, GALERA_OWN_ID_OFFSETS, GALERA_PEERS,
+GALERA_SUBNET. On SIGTERM, a writer hands over before the agent exits.
 """
 
 from __future__ import annotations
@@ -149,6 +149,7 @@ class Agent:
             self._election.require_causal_read()
             poll = self._poll(causal=False)
         self._last_poll = started
+        self._update_id_offsets(poll)
         was_writer = poll.is_writer
         # A causal read would wait for a running schema change, and HAProxy would then disconnect the clients.
         unconfirmed = was_writer and poll.serves and not poll.read_only and not poll.row_is_current
@@ -180,6 +181,12 @@ class Agent:
         self.writer_tasks.peers = poll.peers
         self._timeouts.update(poll)
         return poll
+
+    def _update_id_offsets(self, poll: Poll) -> None:
+        """Let generated IDs be consecutive while the members elect a writer. Several writers need their own offsets."""
+        needs_offsets = poll.row is None
+        if poll.primary and poll.has_id_offsets != needs_offsets and not os.environ.get("GALERA_OWN_ID_OFFSETS"):
+            self._server.query(f"SET GLOBAL wsrep_auto_increment_control = {needs_offsets:d};")
 
     def _prepare_handover(self, poll: Poll) -> None:
         """If the writer may have to hand over, find its possible successors and the sessions that are in the way."""

@@ -24,16 +24,14 @@ _MAX_RESERVE_BYTES = 8 << 30
 _SENDERS_QUERY = "SELECT 'id', ID FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump';"
 
 
-def excess_bytes(logs: int, total: int, free: int) -> int:
-    """Return how many bytes to purge, so that the logs use at most half of the disk and a tenth of it is free.
+def reserve_bytes(total: int) -> int:
+    """Return how much of a disk must stay free.
 
     Example:
-        >>> gib = 1 << 30
-        >>> [excess_bytes(logs * gib, 20 * gib, free * gib) // gib for logs, free in ((13, 5), (4, 1), (9, 3))]
-        [3, 1, 0]
+        >>> [reserve_bytes(gib << 30) >> 20 for gib in (2, 20, 1000)]
+        [512, 2048, 8192]
     """
-    reserve = min(max(total // 10, _MIN_RESERVE_BYTES), _MAX_RESERVE_BYTES)
-    return max(logs - total // 2, reserve - free, 0)
+    return min(max(total // 10, _MIN_RESERVE_BYTES), _MAX_RESERVE_BYTES)
 
 
 def first_log_to_keep(sizes: Mapping[str, int], first_needed: str, max_bytes: int) -> str:
@@ -68,23 +66,17 @@ def _log_sizes() -> dict[str, int]:
 
 def _purge_if_needed(server: Client) -> None:
     disk = os.statvfs(DATA)
-    total = disk.f_blocks * disk.f_frsize
-    free = disk.f_bavail * disk.f_frsize
-    if free > total // 2:
-        return
-    sizes = _log_sizes()
-    logs = sum(sizes.values())
-    excess = excess_bytes(logs, total, free)
-    if not excess or len(sizes) < 2:
+    excess = reserve_bytes(disk.f_blocks * disk.f_frsize) - disk.f_bavail * disk.f_frsize
+    if excess <= 0 or len(sizes := _log_sizes()) < 2:
         return
     names = list(sizes)
-    first_kept = first_log_to_keep(sizes, names[-1], logs - excess)
+    first_kept = first_log_to_keep(sizes, names[-1], sum(sizes.values()) - excess)
     log(f"the disk is short of space; purging the binary logs before {first_kept}, archived or not")
-    LOGS_PURGED_MARKER.touch()
     # Delete the files first, because a server that waits for disk space cannot purge. Crash recovery may need the
     # log before the newest, so only the server removes that log.
     for name in names[: min(names.index(first_kept), len(names) - 2)]:
         (DATA / name).unlink(missing_ok=True)
+    LOGS_PURGED_MARKER.touch()
     senders = [row[1] for row in server.query(_SENDERS_QUERY) if row[0] == "id"]
     server.query(f"PURGE BINARY LOGS TO '{first_kept}';")
     if server.query("SHOW BINARY LOGS;")[0][0] != first_kept:

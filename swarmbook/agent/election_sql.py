@@ -27,7 +27,7 @@ FLUSH_VARIABLE = "innodb_flush_log_at_trx_commit"
 FLUSH_EACH_COMMIT = "1"
 #: The value of FLUSH_VARIABLE that flushes the redo log once a second.
 FLUSH_EACH_SECOND = "0"
-_VARIABLES = ("read_only", "event_scheduler", "max_connections", FLUSH_VARIABLE)
+_VARIABLES = ("read_only", "event_scheduler", "max_connections", "wsrep_auto_increment_control", FLUSH_VARIABLE)
 _ELECTION_QUERY = "SELECT 'row', term, uuid, name, asked FROM swarmbook.writer WHERE id = 1;"
 
 
@@ -54,6 +54,7 @@ class Poll(Observation):
     cluster_uuid: str = ""
     membership_changing: bool = False
     scheduler_on: bool = False
+    has_id_offsets: bool = True
     connections_full: bool = False
     position: int = 0  # the last committed seqno
 
@@ -135,6 +136,7 @@ class ElectionClient:
             cluster_uuid=status["wsrep_cluster_state_uuid"],
             membership_changing=status["wsrep_evs_state"] != "OPERATIONAL",
             position=int(status["wsrep_last_committed"] or 0),
+            has_id_offsets=values.get("wsrep_auto_increment_control") not in ("0", "OFF"),
             scheduler_on=values.get("event_scheduler") == "ON",
             connections_full=int(status["Threads_connected"] or 0) >= int(values.get("max_connections", 1)),
         )

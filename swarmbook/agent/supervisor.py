@@ -172,6 +172,8 @@ class Supervisor:
         )
         events = "OFF" if (settings.custom_value("event_scheduler") or "").upper() in ("OFF", "0", "DISABLED") else "ON"
         environment = {"GALERA_NETWORK": network, "GALERA_EVENTS": events}
+        if settings.custom_value("wsrep_auto_increment_control") is not None:
+            environment["GALERA_OWN_ID_OFFSETS"] = "yes"
         self._processes.keep_running("agent", [*AS_MYSQL, "galera-agent"], environment)
         if os.environ.get("CONSUL_ADDR"):
             address = {"CONSUL_SERVICE_ADDRESS": settings.address, "CONSUL_SERVICE_PORT": "3306"}

@@ -21,6 +21,7 @@ from swarmbook.state.cluster import Cluster
 lazy from swarmbook.book.notebook_plan import build_review, shows_same_run
 lazy from swarmbook.book.pinned_files import require_pinned_files
 lazy from swarmbook.components.galera.members import monitoring_stack
+lazy from swarmbook.components.galera.deployed_choices import with_deployed_choices
 lazy from swarmbook.components.swarm.stack import saved_file
 lazy from swarmbook.params.notebook_secrets import refuse_masked_values
 lazy from swarmbook.phases.planner import notebook_hash
@@ -260,7 +261,7 @@ def _require_same_parameters(
             seen=stored.cluster,
             next="use a plan or run of this cluster",
         )
-    if differences := differing(stored, given, named):
+    if differences := differing(stored, with_deployed_choices(given), named):
         raise UsageError(
             f"the parameters differ from those of {source}",
             where=str(where),

@@ -667,7 +667,7 @@ member-down:
 binlogs-purged:
   title: A member has purged binary logs to free its disk
   codes: [binlogs-purged]
-  means: The logs used more than half of the disk, or less than a tenth of the disk (between 0.5 and 8 GiB) was free. The member purged its oldest logs, whether or not the archive and a standby had them. It reports this for an hour.
+  means: Less than a tenth of the disk (between 0.5 and 8 GiB) was free. The member purged its oldest logs, whether or not the archive and a standby had them. It reports this for an hour.
   fix: |
     Run `swarmbook backup PARAMS`, because a point-in-time restore cannot cross a gap in the archive. If a standby has stopped, seed it again, as `docs/standby.md` describes.
 

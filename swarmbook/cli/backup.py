@@ -253,7 +253,9 @@ def restore(
         "restore_into": into,
     }
     values = {**params.model_dump(), **{key: value for key, value in given.items() if value}}
+    stated = params.model_fields_set
     params = params_from_record(values, "the command line")
+    params.model_fields_set.update(stated)
     if (into or part is not None) and not params.restore_only:
         raise UsageError("--only must name a database or table", next="swarmbook restore PARAMS --only DATABASE.TABLE")
     exit_with(Session(*for_command("restore", params), "restore", **options).run())

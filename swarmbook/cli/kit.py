@@ -45,6 +45,7 @@ from swarmbook.model.registry import Kind, phase_numbers
 from swarmbook.model.rundir import home
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params, params_from_record
+lazy from swarmbook.components.galera.deployed_choices import with_kit_choices
 from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
@@ -132,7 +133,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
             next=f"repeat the command with --as {name}2",
         )
     existing_files = {each.name for each in (home() / "params").glob("*.yaml")}
-    params_file = _unpack(kit.for_new_cluster(name), given)
+    params_file = _unpack(with_kit_choices(kit).for_new_cluster(name), given)
     overrides, _ = parse_overrides(given)
     try:
         params = read_params(params_file)

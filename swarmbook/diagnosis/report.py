@@ -112,5 +112,5 @@ def status_report(book: Book, params: Params) -> StatusReport:
     ]
     # A postponed rotation can begin only after the other problems have been repaired.
     problems.sort(key=lambda problem: problem.code == Code.OPERATION_POSTPONED)
-    has_several_writers = not params.with_endpoint and not is_endpoint_deployed(book.cluster, params)
+    has_several_writers = sum(row.serves and not row.writer_role for row in rows) > 1 and not params.with_endpoint
     return StatusReport(mark_fenced(rows, fence), problems, summary, has_several_writers)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from swarmbook.book.book import Book
-from swarmbook.components.galera.deployed_choices import require_stated_choices, with_deployed_choices
+from swarmbook.components.galera.deployed_choices import require_memory_for_second_database, require_stated_choices, with_deployed_choices
 from swarmbook.diagnosis.node_selection import select_nodes
 from swarmbook.model.phases import PHASES, PhaseId
 from swarmbook.params import Params
@@ -27,6 +27,7 @@ def settle_choices(params: Params, numbers: Sequence[str]) -> Params:
     """
     if PhaseId.GALERA in numbers:
         require_stated_choices(params, params.model_fields_set)
+        require_memory_for_second_database(params)
     return with_deployed_choices(params) if PHASES.keys() & set(numbers) else params
 
 

@@ -384,7 +384,7 @@ class Params(BaseModel):
     mariadb_binlog_max_mb: int = _param(
         0,
         "11",
-        "size above which the schedulers purge a member's archived binary logs; 0: none; in any case, the logs use at most half of the disk",
+        "size above which the schedulers purge a member's archived binary logs; 0: half of the disk",
         ge=0,
     )
     mariadb_database: OptionalDatabaseName = _param(

@@ -280,7 +280,7 @@ def _read_backup_account(book: Book, members: list[str]) -> Logins:
 
 
 def _required_privileges(params: Params) -> tuple[str, ...]:
-    return (*_PRIVILEGES, "BINLOG ADMIN") if params.mariadb_binlog_max_mb else _PRIVILEGES
+    return (*_PRIVILEGES, "BINLOG ADMIN") if params.mariadb_binlog_days else _PRIVILEGES
 
 
 def _privileges_probe(container: str) -> Probe[frozenset[str]]:

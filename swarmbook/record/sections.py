@@ -14,7 +14,7 @@ from swarmbook.model.corrections import describe_modes, recorded_modes
 from swarmbook.model.record import Approved, Record
 from swarmbook.model.results import StepRecord, count_changes, unknown_effects_flag
 from swarmbook.model.transcript import Command
-from swarmbook.model.writers import SEVERAL_WRITERS
+from swarmbook.model.writers import SEVERAL_WRITERS, found_several_writers
 from swarmbook.record.changes_section import step_changes
 from swarmbook.record.diff import ChangeKind, Difference, compare
 from swarmbook.record.manifest import without_viewer_files
@@ -60,7 +60,7 @@ def summary_section(record: Record, signature: str) -> Markup:
     parts += [tag("p", _authorization(record)), tag("p", _describe_counts(record))]
     if mode := describe_modes(recorded_modes(check for _, check in record.checks)):
         parts.append(tag("p", f"{mode}."))
-    if record.parameters.get("with_endpoint") is False and not any(step.number == "20" for step in record.steps):
+    if found_several_writers(check for _, check in record.checks):
         parts.append(tag("p", f"{SEVERAL_WRITERS}."))
     if skipped := [
         step.heading for step in record.steps if step.status == states.NOT_RUN and record.status == states.PARTIAL

@@ -8,6 +8,7 @@ from .writer import ask
 pytestmark = pytest.mark.long
 WRITER = 3307
 DISK_MB = 2048
+RESERVE_MB = 512
 DATA = "/srv/small"
 
 
@@ -24,17 +25,10 @@ def test_binary_logs_do_not_fill_the_disk(lab):
     ask(lab, "b1", "CREATE TABLE churn (id INT PRIMARY KEY, v LONGBLOB) SELECT 1 AS id", at=WRITER)
     lab.book("backup").expect(0)
 
-    def logs_on_disk_mb():
-        return int(
-            machine.sh(
-                f"find {DATA} -name 'binlog.0*' -printf '%s\\n' | awk '{{ n += $1 }} END {{ print int(n / 1048576) }}'"
-            )
-        )
-
     # Each update logs 16 MB: the old value and the new one.
     for number in range(2 * DISK_MB // 16):
         ask(lab, "b1", "UPDATE churn SET v = REPEAT(%s, 2 << 20)", f"{number:04}", at=WRITER)
-    until(lambda: logs_on_disk_mb() <= DISK_MB // 2)
+    until(lambda: int(machine.sh(f"df -m --output=avail {DATA} | tail -n 1")) >= RESERVE_MB)
     assert ask(lab, "b1", "SELECT LEFT(v, 4) FROM churn", at=WRITER) == [(b"0255",)]
     lab.book("status").expect(1, "swarmbook explain binlogs-purged")
     assert "gap" in lab.book("archive").output

@@ -316,7 +316,7 @@ class Scheduler:
             run.merge(all_members=False)
             if add_shard:
                 self._run_task("shard", lambda: self._listing.add_shard(schedule.cluster))
-        if bases and schedule.binlog_max_mb:
+        if bases:
             self._purge_archived_logs(log, run.gaps())
         if self._cleaned_for != self._listing.open_shard:
             self._cleaned_for = self._listing.open_shard
@@ -327,10 +327,14 @@ class Scheduler:
         gtids = [cluster_replicated_gtids(members), *(segment.replicated_gtids for segment in coverage.segments)]
         return any(map(coverage.lacks_replicated_gtids, gtids)) and self.ask(self.schedule.node, _PROMOTED_PROBE)
 
+    def _binlog_limit(self) -> int:
+        """Return the size above which archived logs are purged, in bytes. The default is half of the disk."""
+        return self.schedule.binlog_max_mb << 20 or shutil.disk_usage(ROOT).total // 2
+
     def _purge_archived_logs(self, log: BinlogPosition, gaps: Sequence[Span]) -> None:
         # Purge down to 90% of the limit, which leaves room for the logs that are written before the next round.
         node = self.schedule.node
-        max_bytes = (self.schedule.binlog_max_mb << 20) * 9 // 10
+        max_bytes = self._binlog_limit() * 9 // 10
         if sum((sizes := self.ask(node, log_sizes_probe(""))).values()) > max_bytes:
             # Ignore archive gaps older than the member's oldest log, or they would block purging forever.
             archived = min((first - 1 for first, last in gaps if last > log.oldest), default=log.number)
@@ -485,11 +489,11 @@ class Scheduler:
 
         This is not part of a round, because a round may hang on the repository.
         """
-        max_bytes = self.schedule.binlog_max_mb << 20
+        max_bytes = self._binlog_limit()
         while True:
             # Skip this measurement if the member is down.
             with contextlib.suppress(SwarmbookError, subprocess.TimeoutExpired, OSError):
-                size = sum(self.ask(self.schedule.node, log_sizes_probe("")).values()) if max_bytes else 0
+                size = sum(self.ask(self.schedule.node, log_sizes_probe("")).values())
                 excess = self._sample(BackupMetric.BINLOG_EXCESS, max(size - max_bytes, 0))
                 _write_report(Path(METRICS, "binlog.prom"), excess)
             time.sleep(self.schedule.archive_s)

@@ -65,8 +65,6 @@ def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = 
         if params.mariadb_buffer_pool == Params.model_fields["mariadb_buffer_pool"].default:
             lines[0] = f"innodb_buffer_pool_size={sizes.buffer_pool_mb}M"
         lines += [f"innodb_log_file_size={sizes.redo_log_mb}M", f"wsrep_slave_threads={sizes.applier_threads}"]
-    if params.with_endpoint:  # one writer needs no offsets between the members' generated IDs
-        lines.append("wsrep_auto_increment_control=OFF")
     if not params.mariadb_corrections:
         lines += _stock_member_settings(params)
     if utf8mb4 and not custom.keys() & {"character_set_server", "collation_server"}:

@@ -34,6 +34,7 @@ from swarmbook.model.checks import Check, CheckTable, equal
 from swarmbook.model.corrections import HAS_CORRECTIONS, mode_checks
 from swarmbook.model.deployed import MaterialKind, parse_deployed_software
 from swarmbook.model.transcript import emphasized, folded
+from swarmbook.model.writers import WRITERS_CHECK
 from swarmbook.phases.galera.accounts import account_drift_checks
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
@@ -337,7 +338,7 @@ def check_replication(book: Book) -> CheckTable:
         # All members are writable without an endpoint. With it, only the writer is.
         writable_check = Check(
             "cluster",
-            "writable members",
+            WRITERS_CHECK,
             wanted="all, or only the writer",
             seen=" ".join(writable) or "none",
             ok=len(writable) in (1, len(members)),
