@@ -6,7 +6,7 @@ from swarmbook.phases import endpoint
 MACHINES = (provision.key, provision.machines, provision.install_packages, provision.prepare_disks)
 SWARM = (swarm.configure_firewall, swarm.configure_engines, swarm.build, consul.deploy)
 DATABASE = (swarm.create_overlay, swarm.anchor_overlay, galera.bootstrap, galera.accounts)
-ENDPOINT = (endpoint.elect, endpoint.deploy)
+ENDPOINT = (endpoint.deploy, endpoint.elect)
 CHECKS = (swarm.check_nodes, consul.check_agents, galera.check_members, galera.check_replication)
 
 # confirm=CANCEL allows the last step to delete this lab and its data.

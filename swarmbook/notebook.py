@@ -33,7 +33,7 @@ from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_files, home
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
-from swarmbook.params.misspellings import misspelt_injections
+from swarmbook.params.misspellings import injected_names, misspelt_injections
 from swarmbook.params.names import LAB_FILE, adapt_examples
 from swarmbook.params.notebook_secrets import register_literal_secrets, require_maskable_secrets
 from swarmbook.params.reading import raise_for_mistakes, runbook_params
@@ -111,8 +111,9 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         path = None if headless else _running_notebook_path(namespace)
         own = _user_notebook(phase, path, injected if headless else None)
         file = _parameter_file(namespace) if interactive or (_is_nbval() and not headless) else None
+        cells = namespace.get("In", ())
         if not interactive and not headless:
-            raise_for_mistakes(misspelt_injections(namespace.get("In", ()), own), "the parameters given to papermill")
+            raise_for_mistakes(misspelt_injections(cells, own), "the parameters given to papermill")
         saved = None
         if file:
             saved = load_params(file, notebook=own.path if own else None)
@@ -122,7 +123,7 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
             params = params_from_namespace(phase, namespace, saved)
             changed = changed_in(phase, namespace)
             if saved is None and not headless:
-                params.model_fields_set.intersection_update({"cluster", *changed, *_injected_names(namespace)})
+                params.model_fields_set.intersection_update({"cluster", *changed, *injected_names(cells)})
                 params = settle_choices(params, [phase])
         else:
             params, changed = _user_notebook_params(
@@ -156,12 +157,6 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         if not headless:
             _start_record(path, book, params, interactive)
     return book
-
-
-def _injected_names(namespace: Mapping[str, Any]) -> list[str]:
-    """List the parameters that plain papermill has set, from the kernel's history of cells."""
-    cells = (cell for cell in namespace.get("In", ()) if cell.startswith("# Parameters\n"))
-    return [name for cell in cells for name in re.findall(r"^(\w+) = ", cell, re.MULTILINE)]
 
 
 def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:

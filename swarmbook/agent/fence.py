@@ -102,7 +102,7 @@ def _kill_blockers() -> Iterator[None]:
         with contextlib.suppress(ServerError):
             while not finished.wait(KILL_INTERVAL_S):
                 _kill_sessions(client, _BLOCKED_SESSIONS)
-        client.close()
+        client.disconnect()
 
     thread = threading.Thread(target=kill_until_finished, daemon=True)
     thread.start()

@@ -20,8 +20,8 @@ from swarmbook.record.resume import ResumableRun, read_run_to_resume
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.book.notebook_plan import build_review, shows_same_run
 lazy from swarmbook.book.pinned_files import require_pinned_files
-lazy from swarmbook.components.galera.members import monitoring_stack
 lazy from swarmbook.components.galera.deployed_choices import with_deployed_choices
+lazy from swarmbook.components.galera.members import monitoring_stack
 lazy from swarmbook.components.swarm.stack import saved_file
 lazy from swarmbook.params.notebook_secrets import refuse_masked_values
 lazy from swarmbook.phases.planner import notebook_hash

@@ -45,10 +45,10 @@ from swarmbook.model.registry import Kind, phase_numbers
 from swarmbook.model.rundir import home
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.params import Params, params_from_record
-lazy from swarmbook.components.galera.deployed_choices import with_kit_choices
 from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
+lazy from swarmbook.components.galera.deployed_choices import with_kit_choices
 lazy from swarmbook.phases.restore.step import plan_replay, unreachable_target_error
 
 _FILE_PATH = click.Path(dir_okay=False, path_type=Path)

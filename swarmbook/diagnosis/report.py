@@ -11,7 +11,6 @@ from swarmbook.components.current_secrets import GET_CURRENT_FOLDER, SECRETS_DOC
 from swarmbook.components.galera.deployed_choices import with_deployed_choices
 from swarmbook.components.node_documents import NodeDocuments
 from swarmbook.components.operations import Operation, read_operations
-from swarmbook.diagnosis.endpoint import is_endpoint_deployed
 from swarmbook.diagnosis.inventory import has_machine, inventory_status, scale_problems
 from swarmbook.diagnosis.layer_problems import layer_problems, unreachable_problems
 from swarmbook.diagnosis.layers import NodeLayers, ask_layers

@@ -3,7 +3,11 @@
 from collections.abc import Sequence
 
 from swarmbook.book.book import Book
-from swarmbook.components.galera.deployed_choices import require_memory_for_second_database, require_stated_choices, with_deployed_choices
+from swarmbook.components.galera.deployed_choices import (
+    require_memory_for_second_database,
+    require_stated_choices,
+    with_deployed_choices,
+)
 from swarmbook.diagnosis.node_selection import select_nodes
 from swarmbook.model.phases import PHASES, PhaseId
 from swarmbook.params import Params

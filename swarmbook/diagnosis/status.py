@@ -1,6 +1,5 @@
 """A cluster's current state and addresses. Read-only, and tolerant of unreachable nodes."""
 
-import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
@@ -318,7 +317,8 @@ def connection_instructions(book: Book, rows: Iterable[NodeStatus] = ()) -> str:
     folder = book.cluster.folder
     node = min(book.cluster.nodes, key=lambda node: not book.ready([node.name]))
     lines = [f'  docker    eval "$(swarmbook env {node.name})" && docker node ls']
-    has_endpoint = is_endpoint_deployed(book.cluster, params)
+    addresses = _endpoint_text(book, rows)
+    has_endpoint = bool(addresses)
     port = (has_endpoint and params.endpoint_writer_port) or params.mariadb_port
     tunnelled = [number for number in (params.consul_https_port, port) if number and node.tunnelled(number)]
     if tunnelled:
@@ -360,13 +360,19 @@ def connection_instructions(book: Book, rows: Iterable[NodeStatus] = ()) -> str:
                 lines.append(
                     f"            password: cat {shell_quoted(folder / 'secrets' / f'{params.mariadb_cluster_name}-password')}"
                 )
-    if has_endpoint:
-        with contextlib.suppress(SwarmbookError):  # the endpoint was removed, or cannot be queried now
-            writers = [member_name(params, row.node) for row in rows if row.writer_role == "writer"]
-            lines += endpoint_lines(*endpoint_addresses(book, writer=writers[0] if len(writers) == 1 else ""))
-    elif not port:
+    if not has_endpoint and not port:
         name = params.mariadb_cluster_name
         lines.append(
             f"  mariadb   {name}:3306 on the overlay {params.overlay_network}; to publish it, set mariadb_port"
         )
-    return "\n".join(lines)
+    return "\n".join([*lines, *addresses])
+
+
+def _endpoint_text(book: Book, rows: Iterable[NodeStatus]) -> list[str]:
+    if not is_endpoint_deployed(book.cluster, book.params):
+        return []
+    writers = [member_name(book.params, row.node) for row in rows if row.writer_role == "writer"]
+    try:
+        return endpoint_lines(*endpoint_addresses(book, writer=writers[0] if len(writers) == 1 else ""))
+    except SwarmbookError:  # the endpoint was removed, or cannot be queried now
+        return []

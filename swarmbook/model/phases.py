@@ -154,8 +154,9 @@ _BUILD_PHASES = (
             StepEntry("galera.bootstrap", "Start the Galera cluster"),
             StepEntry("galera.accounts", "Create the database accounts"),
             StepEntry("galera.convert", "Convert tables to InnoDB"),
-            StepEntry("endpoint.elect", "Elect a writer"),
+            # HAProxy comes first, so that applications have the writer's address before any member becomes read-only.
             StepEntry("endpoint.deploy", "Deploy HAProxy"),
+            StepEntry("endpoint.elect", "Elect a writer"),
         ),
         log_sources=_GALERA_LOGS,
         component="galera",

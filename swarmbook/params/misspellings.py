@@ -68,19 +68,26 @@ def misspelt_names(names: Iterable[str], notebooks: Sequence[UserNotebook], give
     return mistakes
 
 
+def injected_names(sources: Sequence[str]) -> list[str]:
+    """List the names that papermill has injected. ``sources`` holds the code of the cells executed so far."""
+    nodes = ast.walk(parse_python(_injected_cell(sources)))
+    return [node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)]
+
+
 def misspelt_injections(sources: Sequence[str], notebook: UserNotebook | None) -> list[Mistake]:
-    """Find the misspelt names that papermill has injected. ``sources`` holds the code of the cells executed so far."""
-    injected = [source for source in sources if source.startswith(_INJECTED_HEADER)]
-    if not injected:
-        return []
-    nodes = ast.walk(parse_python(injected[-1]))
-    given = [node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)]
-    other_code = "\n".join(source for source in sources if source != injected[-1])
+    """Find the misspelt names among the :func:`injected_names`."""
+    given = injected_names(sources)
+    injected = _injected_cell(sources)
+    other_code = "\n".join(source for source in sources if source != injected)
     known = {*Params.model_fields, *declared_parameters((), ()), *re.findall(r"\w+", other_code)}
     missing = [name for name in (*(notebook.parameters if notebook else ()), *Params.model_fields) if name not in given]
     return [
         _misspelling(name, intended) for name in given if name not in known and (intended := near_miss(name, missing))
     ]
+
+
+def _injected_cell(sources: Sequence[str]) -> str:
+    return next((source for source in reversed(sources) if source.startswith(_INJECTED_HEADER)), "")
 
 
 def _misspelling(name: str, intended: str) -> Mistake:

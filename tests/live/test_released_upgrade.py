@@ -20,4 +20,8 @@ def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path)
     for node in NODES:
         assert member_image(lab, node) not in ("", images[node])
         assert ask(lab, node, "SELECT id FROM kept ORDER BY id") == [(1,), (2,)]
+    lab.params |= {"with_endpoint": True, "mariadb_binlog_days": 7, "mariadb_sizing": "auto"}
+    lab.book("run").expect(0)
+    query = "SELECT @@read_only, @@log_bin, @@global.wsrep_sync_wait, @@global.auto_increment_increment"
+    assert sorted(ask(lab, node, query)[0] for node in NODES) == [(0, 1, 1, 1), *[(1, 1, 1, 1)] * (len(NODES) - 1)]
     lab.swarmbook("audit", str(first_run)).expect(0)

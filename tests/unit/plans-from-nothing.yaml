@@ -103,8 +103,6 @@
 - 'cluster: create-database: database app created'
 - 'cluster: grant: ALL on app granted to app'
 07 table conversion: []
-07 election:
-- 'cluster: elect: writer election enabled with galera-sw1 as the first writer; other members set to read-only'
 07 endpoint:
 - 'sw1: images: '
 - 'sw2: images: '
@@ -116,3 +114,5 @@
 - 'cluster: config: swarm config '
 - 'cluster: deploy: service galera-endpoint_writer deployed'
 - 'cluster: deploy: service galera-endpoint_reader deployed'
+07 election:
+- 'cluster: elect: writer election enabled with galera-sw1 as the first writer; other members set to read-only'

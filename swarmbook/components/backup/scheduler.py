@@ -26,6 +26,7 @@ from typing import TypeVar
 
 from swarmbook.agent.binlog_space import first_log_to_keep
 from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
+from swarmbook.agent.paths import ROOT
 from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import Secret, mask

@@ -37,7 +37,9 @@ def _read_choices(stack_file: bytes, *, has_endpoint: bool) -> dict[str, Any]:
 def with_kit_choices(kit: RecoveryKit) -> RecoveryKit:
     """Add the deployed values to a kit's parameters, which omit the defaults of the release that exported the kit."""
     params = Params(mariadb_cluster_name=kit.parameters.get("mariadb_cluster_name", Params().mariadb_cluster_name))
-    members, endpoint = (f"cluster/stacks/{name}.yaml" for name in (params.mariadb_cluster_name, endpoint_stack(params)))
+    members, endpoint = (
+        f"cluster/stacks/{name}.yaml" for name in (params.mariadb_cluster_name, endpoint_stack(params))
+    )
     if members not in kit.files:
         return kit
     choices = _read_choices(kit.files[members], has_endpoint=endpoint in kit.files)
@@ -95,7 +97,9 @@ def require_memory_for_second_database(params: Params) -> None:
         return
     for file in sorted(own.parent.glob("*.yaml")):
         services = yaml.safe_load(file.read_bytes())["services"]
-        if any("GALERA_MEMBER" in services[node].get("environment", ()) for node in services.keys() & set(params.members())):
+        if any(
+            "GALERA_MEMBER" in services[node].get("environment", ()) for node in services.keys() & set(params.members())
+        ):
             raise UsageError(
                 f"automatic sizing would give this database the memory that the database {file.stem} uses; nothing was changed",
                 where=f"cluster {params.cluster}",

@@ -26,6 +26,8 @@ _MAIN_PARAMETERS = (
     "cluster", "nodes", "provider", "hosts", "ssh_key_file", "swarm_managers", "datacenter", "storage_layout", "docker_disk", "overlay_subnet",
     "mariadb_cluster_name", "mariadb_port", "mariadb_database", "mariadb_user",
 )  # fmt: skip
+#: The parameters whose default follows from other parameters. A saved value would no longer follow them.
+_DERIVED = frozenset(name for name, field in Params.model_fields.items() if field.default is None)
 
 
 def _inline_yaml(value: Any) -> str:
@@ -139,7 +141,8 @@ class ParamsForm:
             self.status.value = f"✘ not saved: {escape(str(error))}"
             return
         # Without a file, the form holds the only copy of its values.
-        values = {"cluster": entered["cluster"]} | (in_file or entered) | edited
+        stored = in_file or {name: value for name, value in entered.items() if name not in _DERIVED}
+        values = {"cluster": entered["cluster"]} | stored | edited
         if mistakes := mistakes_in(values):
             problem = f"{mistakes[0].key}: {mistakes[0].what}"
             self.status.value = f"✘ not saved: the file has changed; {escape(problem)}. Run this cell again."
@@ -197,7 +200,8 @@ def edit(book: Book) -> Table:
     path = book.file or root / "params" / f"{name}.yaml"
     params = load_params(path) if path.exists() else Params(cluster=book.cluster.name)
     fields = Params.model_fields
-    non_default = {name: value for name, value in params.model_dump().items() if value != fields[name].default}
+    stated = params.model_dump(exclude_unset=True)
+    non_default = {name: value for name, value in stated.items() if value != fields[name].default}
     if is_interactive_kernel():
         display(ParamsForm(path, root).box)
     if book.interactive:

@@ -3,7 +3,8 @@
 import pytest
 import yaml
 
-from swarmbook.base.errors import UsageError
+from swarmbook import open_book
+from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.components.galera.deployed_choices import choices_entry
 from swarmbook.components.swarm.stack import forget_saved_files, saved_file
 from swarmbook.diagnosis.settling import settle_choices
@@ -82,3 +83,26 @@ def test_a_new_an_interrupted_and_a_destroyed_cluster_get_the_defaults(deploy):
 def test_the_derived_defaults_follow_the_provider_and_the_certificates(given, with_watch, renew_days):
     params = Params(**given)
     assert (params.with_watch, params.certificate_renew_days) == (with_watch, renew_days)
+
+
+def test_a_script_takes_an_older_cluster_as_it_is(deploy):
+    deploy("galera")
+    with open_book(Params()) as book:
+        assert (book.params.with_endpoint, book.params.mariadb_sizing) == (False, "manual")
+
+
+def test_plain_papermill_must_state_the_choices_too(deploy):
+    deploy("galera")
+    defaults = {"cluster": "lab", "with_endpoint": True, "mariadb_sizing": "auto"}
+    with pytest.raises(SwarmbookError, match="must set mariadb_sizing and with_endpoint"):
+        open_book("07", {**defaults, "In": []})
+    injected = "# Parameters\nwith_endpoint = True\nmariadb_sizing = 'auto'\n"
+    with open_book("07", {**defaults, "In": [injected]}) as book:
+        assert book.params.with_endpoint
+
+
+def test_a_second_database_does_not_take_the_memory_of_the_first(deploy):
+    deploy("galera", {"services": {"sw1": {"environment": {"GALERA_MEMBER": "galera-sw1"}}}})
+    with pytest.raises(UsageError, match="the memory that the database galera uses"):
+        settle_choices(Params(mariadb_cluster_name="second"), BUILD)
+    assert settle_choices(Params(mariadb_cluster_name="second", mariadb_buffer_pool="256M"), BUILD).with_endpoint
