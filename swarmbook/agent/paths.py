@@ -21,6 +21,8 @@ SET_ASIDE_NAME_FORMAT = "forked-%Y%m%dT%H%M%SZ"
 SET_ASIDE_CAUSE = DATA / "set-aside-cause"
 #: ``safe_ddl.so`` adds a file with the name of each table whose rows may differ between the members.
 UNCOMPARED = ROOT / "uncompared"
+#: The name of the folder in the data folder that holds the node's own restic repository.
+BACKUPS_FOLDER = "backups"
 #: The folder for runtime files. Only root may write to it, because root would follow a symlink that the server placed
 #: there.
 RUN = Path("/run/galera")
