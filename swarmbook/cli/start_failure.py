@@ -61,7 +61,7 @@ def notify_start_failure(error: SwarmbookError) -> None:
     try:
         hooks = resolve_hooks(params, home())
     except SwarmbookError as problem:
-        if problem.what != error.what:
+        if (problem.code, problem.where) != (error.code, error.where):
             say(problem.what, err=True)
         return
     if _reports_only_changes(context):

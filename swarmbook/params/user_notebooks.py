@@ -88,10 +88,13 @@ def stored_values(params: Params, notebooks: Sequence[UserNotebook], *, defaults
                 values.setdefault(NOTEBOOK_KEY_PREFIX + name, values[name])
     if defaults:
         return values
+    # Some defaults follow from these two parameters.
+    derived = Params(provider=params.provider, certificate_days=params.certificate_days)
+    implied = {key for key in ("with_watch", "certificate_renew_days") if values[key] == getattr(derived, key)}
     return {
         key: value
         for key, value in values.items()
-        if (key in given if key == "cluster" else not is_default(key, value))
+        if (key in given if key == "cluster" else not (key in implied or is_default(key, value)))
     }
 
 

@@ -125,7 +125,7 @@ def kills(seed: int) -> list[Kill]:
         rng.shuffle(left)
         rng.shuffle(repeats)
         # Repeat some (victim, way) pairs if needed, so that every kill point in `left` is used.
-        others += others[: max(len(left) - len(others), 0)]
+        others = [others[i % len(others)] for i in range(max(len(left), len(others)))]
         for (victim, way), (cell, moment, border) in zip([*helpers, *others], [*taken, *left, *repeats]):
             # The gap between cells is too short for a time limit or a full disk, so use the end of the cell.
             if moment == "between" and way in (LIMIT, DISK):

@@ -114,5 +114,5 @@
 - 'cluster: config: swarm config '
 - 'cluster: deploy: service galera-endpoint_writer deployed'
 - 'cluster: deploy: service galera-endpoint_reader deployed'
-07 election:
+07 writer election:
 - 'cluster: elect: writer election enabled with galera-sw1 as the first writer; other members set to read-only'

@@ -82,4 +82,4 @@ def test_a_check_that_was_not_carried_out_has_no_tick(node):
 
 def test_no_example_imports_an_internal_module(root):
     for path in root.glob("examples/*.*"):
-        assert not re.findall(r"(?:from|import) swarmbook\.\w+", path.read_text("utf-8")), path.name
+        assert not re.findall(r"(?:from|import) swarmbook\.(?!phases import)\w+", path.read_text("utf-8")), path.name

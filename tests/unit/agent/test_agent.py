@@ -208,6 +208,7 @@ def test_a_member_stops_acting_as_the_replica_as_soon_as_it_hands_over_the_write
     monkeypatch.setattr("swarmbook.agent.agent.find_successors", lambda *_, **__: {B.name: True})
     monkeypatch.setattr(subject, "_poll", lambda causal: next(polls))
     monkeypatch.setattr(subject, "_hand_over", lambda *_: None)
+    monkeypatch.setattr(subject, "_update_id_offsets", lambda _: None)
     monkeypatch.setattr(subject._replication, "reconcile", lambda source, serves, writer, now: roles.append(writer))
     subject._step()
     assert roles == [False]

@@ -217,6 +217,7 @@ WITHIN = {
     "swarmbook.phases.migrate.dump_file": "decompresses a dump, and reports a damaged file",
     "swarmbook.components.consul.container": "the transport of consul.api, which converts its exceptions",
     "swarmbook.record.ed25519_signature": "reports an invalid signature as an empty result",
+    "swarmbook.components.galera.deployed_choices": "reads the stack files that swarmbook has saved",
     "swarmbook.net.http": "called by the adapters",
     "swarmbook.net.tls": "called by the adapters",
     "swarmbook.net.sql": "its callers convert the driver's exceptions",

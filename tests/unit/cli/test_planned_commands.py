@@ -27,9 +27,9 @@ BACKUP = Snapshot(
 @pytest.mark.parametrize(
     ("line", "override", "notebooks"),
     [
-        ("run", "", f"21 {BUILD} 20 24"),
-        ("scale", "", f"21 {BUILD} 20 24"),
-        ("replace sw3", "replace=[sw3]", f"23 {BUILD} 20 24"),
+        ("run", "", f"21 {BUILD} 24"),
+        ("scale", "", f"21 {BUILD} 24"),
+        ("replace sw3", "replace=[sw3]", f"23 {BUILD} 24"),
         ("rebuild", "", "90 03 04 05 06 07 08 24"),
         ("restore", "", "27 07 08 24"),
         ("restore --to latest", "restore_to=latest", "27 07 08 24"),

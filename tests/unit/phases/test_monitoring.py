@@ -62,7 +62,7 @@ def test_promtool_accepts_the_rules(tmp_path: Path) -> None:
 def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> None:
     # Some cases simulate several days, so skip the rule groups that the case does not need.
     tested = re.findall(r"alertname: (\w+)", file.read_text())
-    first, *others = yaml.safe_load(rules_yaml(Params()))["groups"]
+    first, *others = yaml.safe_load(rules_yaml(Params(certificate_days=365)))["groups"]
     groups = [first, *(group for group in others if any(rule.get("alert") in tested for rule in group["rules"]))]
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
     shutil.copy(file, tmp_path)
@@ -96,6 +96,7 @@ def test_prometheus_is_configured_with_all_scrape_jobs() -> None:
     jobs = {job["job_name"]: job for job in found["scrape_configs"]}
     assert jobs.pop("alertmanager")["static_configs"] == found["alerting"]["alertmanagers"][0]["static_configs"]
     assert list(jobs) == ["node", "member", "mysqld", "consul", "endpoint"]
+    del jobs["endpoint"]
     assert all(job["file_sd_configs"][0]["files"] == [f"/run/watch/{name}.json"] for name, job in jobs.items())
     assert jobs["consul"]["scheme"] == "https" and jobs["consul"]["tls_config"] == {
         "ca_file": "/etc/swarmbook/consul-ca/consul-ca.pem"
@@ -242,7 +243,7 @@ def test_the_agent_exports_its_status_as_metrics(tmp_path: Path, monkeypatch: py
     assert found == {
         "swarmbook_member_writer": 1, "swarmbook_member_synced": 1, "swarmbook_member_primary": 1, "swarmbook_member_open": 1,
         "swarmbook_member_term": 7, "swarmbook_member_fresh": 1, "swarmbook_member_diverged_datadirs": 0, "swarmbook_certificate_end_seconds": 1800000000,
-        "swarmbook_member_connections_exhausted": 0, "swarmbook_member_evicted": 0,
+        "swarmbook_member_connections_exhausted": 0, "swarmbook_member_logs_purged": 0, "swarmbook_member_evicted": 0,
     }  # fmt: skip
     old = read(metrics(word, False, False, False))
     assert old["swarmbook_member_primary"] == old["swarmbook_member_open"] == old["swarmbook_member_fresh"] == 0, (

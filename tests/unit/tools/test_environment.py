@@ -16,7 +16,7 @@ def clone(root, tmp_path):
         shutil.copy(root / name, tmp_path / name)
     shutil.copytree(root / "requirements", tmp_path / "requirements")
     (tmp_path / "bin").mkdir()
-    for program in ("cat", "dirname", "make", "sh"):
+    for program in ("cat", "dirname", "make", "rm", "sh"):
         (tmp_path / "bin" / program).symlink_to(shutil.which(program))
     return tmp_path
 

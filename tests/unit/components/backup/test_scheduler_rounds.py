@@ -88,6 +88,7 @@ class SimulatedScheduler(scheduler.Scheduler):
 @pytest.fixture(autouse=True)
 def _local_files(home, monkeypatch):
     monkeypatch.setattr(scheduler, "METRICS", str(home))
+    monkeypatch.setattr(scheduler, "ROOT", home)
     monkeypatch.setattr(scheduler, "STATUS", str(home / "status.json"))
     monkeypatch.setattr(scheduler, "protection_status", lambda *_: scheduler.APPEND_ONLY)
     monkeypatch.setattr(scheduler, "_listen_on_busy_port", contextlib.nullcontext)

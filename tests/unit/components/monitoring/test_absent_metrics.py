@@ -27,7 +27,7 @@ HEALTHY = {
 #: Metrics that a healthy cluster may lack. Each comes from the same source as a required metric, so an alert still
 #: fires if that source fails.
 OPTIONAL = re.compile(
-    r"swarmbook_member_(waiting_for|follows|standby_fenced|lagging|definition_differs|rows_uncompared|replica_.*|(stalled|peer_down)_seconds)|swarmbook_(backup_last_(taken|restoring|verified|failed_test)|archive_last_gap|silence_(start|end))_seconds|alertmanager_.*"
+    r"swarmbook_member_(logs_purged|waiting_for|follows|standby_fenced|lagging|definition_differs|rows_uncompared|replica_.*|(stalled|peer_down)_seconds)|swarmbook_(backup_last_(taken|restoring|verified|failed_test)|archive_last_gap|silence_(start|end))_seconds|alertmanager_.*"
 )
 
 
