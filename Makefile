@@ -218,7 +218,8 @@ soak: $(DEV) ## run a production lab under load and random faults, and check its
 	@$(BIN)/python -m tools.soak $(if $(MINUTES),--minutes $(MINUTES))
 
 .PHONY: destroy
-destroy: $(READY) ## delete the lab cluster, its machines and its data without asking (PARAMS=FILE)
+destroy: $(READY) ## delete a lab, its machines and its data without asking; refuses other clusters (PARAMS=FILE)
+	@$(BIN)/python tools/require_lab.py $(PARAMS)
 	@$(SWARMBOOK) cancel $(PARAMS) --yes
 
 .PHONY: prune

@@ -875,7 +875,7 @@ repository-locked:
 repository-password:
   title: The backup repository password is wrong
   codes: [repository-password]
-  means: A repository cannot be read without its password. A generated password is stored in the cluster directory, which `swarmbook cancel` deletes.
+  means: A repository cannot be read without its password. A generated password is stored in the cluster directory. `swarmbook cancel` moves it to `clusters/.backup-passwords/`, and a new cluster with the same name generates another.
   fix: |
     Save the correct password in a file with mode 0600 and set `backup_password: file:PATH`. If the password is lost, the backups cannot be recovered, so choose a new `backup_repository`.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes

@@ -408,6 +408,7 @@ def cancel(params: Params, **options: Any) -> None:
     """Delete the cluster, its data and its machines.
 
     Also deletes the cluster's disks, network, keys and secrets. Runs notebook 91 after you confirm by typing CANCEL.
+    If backups remain outside the machines, their password is kept in clusters/.backup-passwords/.
 
     Your own hosts are never deleted. Remove the cluster from those hosts with `swarmbook destroy` before you run this
     command.

@@ -211,6 +211,7 @@ class Action(StrEnum):
     LEAVE_SWARM = "leave-swarm"
     REMOVE_CONTAINERS = "remove-containers", Fields.names  # the containers' names without their task IDs
     REMOVE_VOLUMES = "remove-volumes", Fields.names
+    REMOVE_BACKUPS = "remove-backups", Fields.path  # a node's own repository
     REMOVE_DATA = "remove-data", Fields.path
     REMOVE_IMAGES = "remove-images", Fields.names
     # The state is an OriginalEngineState, and the paths are the folders to empty.

@@ -434,7 +434,7 @@ class Params(BaseModel):
     )
     backup_repository: Repository = _param(
         "",
-        "11 12 13 15 26 27",
+        "11 12 13 15 26 27 91",
         "restic repository: a local directory, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project directory",
     )
     backup_password: SecretReference = _param(

@@ -16,9 +16,9 @@ from swarmbook.components.consul.agent_tokens import (
 )
 from swarmbook.components.consul.api import api
 from swarmbook.components.consul.tokens import list_tokens
+from swarmbook.components.galera.doomed_data import saved_data_on_machines
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.probe import Member, member_probe
-from swarmbook.components.galera.set_aside import set_aside_on_machines
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm.state import list_nodes
 from swarmbook.docker.types import SwarmNode
@@ -36,7 +36,7 @@ class Others:
     """The machines to discard, and the state of the rest of the cluster.
 
     Args:
-        parts: The resources and set-aside data of the discarded machines, as pairs of node and resource.
+        parts: The resources and saved data of the discarded machines, as pairs of node and resource.
         members: The Galera members on the other nodes.
         managers: Whether each manager is ready, by name.
         with_token: The discarded nodes whose token is still in Consul or in the cluster's folder.
@@ -52,7 +52,7 @@ class Others:
 
 def _parts(book: Book, names: Sequence[str]) -> tuple[tuple[str, str], ...]:
     resources = provider_for(book).parts(names)
-    return (*resources, *set_aside_on_machines(book, {node for node, _ in resources}))
+    return (*resources, *saved_data_on_machines(book, {node for node, _ in resources}))
 
 
 def _working_consul_server(book: Book, nodes: Sequence[SwarmNode]) -> str:

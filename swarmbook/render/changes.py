@@ -34,6 +34,11 @@ def describe_set_aside(path: str) -> str:
     return f"set-aside data {path} (possibly the only copy of some commits)"
 
 
+def describe_node_backups(path: str) -> str:
+    """Describe a node's own backup repository in a list of things to delete."""
+    return f"backups and archived binary logs in {path}"
+
+
 def _describe_layout(change: Change) -> str:
     if not change.layout:
         return f"{change.device} formatted as lvm-btrfs, lvm-xfs or btrfs, depending on kernel support"
@@ -301,6 +306,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.LEAVE_SWARM: _template("swarm membership removed"),
     Action.REMOVE_CONTAINERS: _template("containers of {}"),
     Action.REMOVE_VOLUMES: _template("volumes with their data: {}"),
+    Action.REMOVE_BACKUPS: lambda change: describe_node_backups(change.path),
     Action.REMOVE_DATA: _template("database directory {}"),
     Action.REMOVE_IMAGES: _template("images {}"),
     Action.SET_BACK_ENGINE: _describe_revert,

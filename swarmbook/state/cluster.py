@@ -96,7 +96,7 @@ class Cluster:
             "the cluster's inventory cannot be read",
             where=str(self.file),
             seen=reason,
-            next="restore the file from a copy; or delete the cluster directory, then: swarmbook run PARAMS --only 01",
+            next="restore the file from a copy; or move the cluster directory away, which holds the backup password, then: swarmbook run PARAMS --only 01",
             code=Code.INVENTORY_NOT_READ,
         )
 

@@ -135,8 +135,9 @@ def _remove_packages(change: Change, installation: Installation) -> list[Script]
 REMOVAL_COMMANDS: Mapping[Action, Callable[[Change, Installation], list[Script]]] = {
     Action.LEAVE_SWARM: _leave_swarm,
     Action.REMOVE_CONTAINERS: _remove_containers,
-    # The directory is removed with the volume, the folder or the disk that holds it.
+    # These directories are removed with the volume, the folder or the disk that holds them.
     Action.REMOVE_SET_ASIDE: _leave_to_later_changes,
+    Action.REMOVE_BACKUPS: _leave_to_later_changes,
     Action.REMOVE_VOLUMES: _remove_volumes,
     Action.REMOVE_DATA: _remove_data,
     Action.REMOVE_IMAGES: _remove_images,

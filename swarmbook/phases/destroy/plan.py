@@ -6,7 +6,7 @@ from dataclasses import replace
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.components.firewall.nftables import FILES, TABLE
-from swarmbook.components.galera.set_aside import VOLUMES
+from swarmbook.components.galera.doomed_data import VOLUMES, holds_backups
 from swarmbook.components.host.disk_probe import Disk
 from swarmbook.components.host.engine_data import MOUNT_POINT
 from swarmbook.model.change import Action, Change, Word
@@ -86,14 +86,14 @@ def _without_task_ids(containers: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted({container.partition(".")[0] for container in containers}))
 
 
-def _doomed_set_aside(installation: Installation) -> list[str]:
-    """Return the set-aside directories that lie inside something that is removed."""
+def _doomed_saved_data(installation: Installation) -> list[str]:
+    """Return the set-aside directories and backups that lie inside something that is removed."""
     folders = [f"{VOLUMES}/{volume}" for volume in installation.volumes]
     if installation.data:
         folders.append(installation.data)
     if installation.disk or (installation.files and _state_to_restore(installation).is_absent_or_empty):
         folders.append(MOUNT_POINT)
-    return [path for path in installation.set_aside if any(path.startswith(f"{folder}/") for folder in folders)]
+    return [path for path in installation.saved_data if any(path.startswith(f"{folder}/") for folder in folders)]
 
 
 def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
@@ -107,7 +107,11 @@ def plan_destroy(installations: Mapping[str, Installation]) -> list[Change]:
             changes.append(Change(host, Action.LEAVE_SWARM))
         if installation.containers:
             changes.append(Change(host, Action.REMOVE_CONTAINERS, names=_without_task_ids(installation.containers)))
-        changes += [Change(host, Action.REMOVE_SET_ASIDE, path=path) for path in _doomed_set_aside(installation)]
+        for path in _doomed_saved_data(installation):
+            if holds_backups(path):
+                changes.append(Change(host, Action.REMOVE_BACKUPS, path=path))
+            else:
+                changes.append(Change(host, Action.REMOVE_SET_ASIDE, path=path))
         if installation.volumes:
             changes.append(Change(host, Action.REMOVE_VOLUMES, names=installation.volumes))
         if installation.data:

@@ -27,7 +27,7 @@ class Installation:
         volumes: The volumes that have the cluster's label, and those of swarmbook's stacks.
         images: The tags of the images that swarmbook sent.
         data: The member's data folder, if it exists and has swarmbook's marker.
-        set_aside: The paths of the set-aside data directories.
+        saved_data: The paths of the set-aside data directories, and of the node's own backups.
         engine_before: The engine's state before swarmbook configured it; None if there is no record.
         disk: The second disk, if it has a swarmbook layout that is to be removed.
         user_objects: The host owner's containers, volumes and images in the engine.
@@ -64,7 +64,7 @@ class Installation:
     repository_files: tuple[str, ...] = ()
     family: str = ""
     other_cluster: str = ""
-    set_aside: tuple[str, ...] = ()
+    saved_data: tuple[str, ...] = ()
 
 
 #: This folder is removed last, because it records the engine's original state, which the other removals need.

@@ -9,9 +9,9 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.galera.data import data_folder
+from swarmbook.components.galera.doomed_data import saved_data_probe
 from swarmbook.components.galera.members import monitoring_stack
 from swarmbook.components.galera.positions import forget_positions
-from swarmbook.components.galera.set_aside import set_aside_paths_probe
 from swarmbook.components.host import layouts
 from swarmbook.components.host.disk_probe import second_disk_probe
 from swarmbook.components.host.distros import ALL_ENGINE_PACKAGES
@@ -54,7 +54,7 @@ def _observe_installations(book: Book) -> dict[str, Installation]:
             return installation
         refuse_stopped_engine(host.name, installation)
         refuse_nested_mounts(host.name, installation)
-        installation = replace(installation, set_aside=host.ask(set_aside_paths_probe(params.mariadb_data_path)))
+        installation = replace(installation, saved_data=host.ask(saved_data_probe(params.mariadb_data_path)))
         return _with_packages(book, host, _with_disk(book, host, installation))
 
     return book.fleet.each(observe_host)

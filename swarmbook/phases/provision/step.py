@@ -21,9 +21,8 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
-from swarmbook.components.backup.repository import PASSWORD, repositories_used_by
 from swarmbook.components.firewall.ports import AllowedSources, cluster_ports
-from swarmbook.components.galera.set_aside import set_aside_on_machines
+from swarmbook.components.galera.doomed_data import saved_data_on_machines
 from swarmbook.components.host.distros import guess_release, lacks_engine_package
 from swarmbook.components.host.engine_data import OLDEST_ENGINE
 from swarmbook.components.images.delivery import build_and_test, check_lab_images, needs_first_build
@@ -34,6 +33,7 @@ from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.model.node import Node
 from swarmbook.model.transcript import folded
 from swarmbook.params import Params
+from swarmbook.phases.provision.kept_password import KeptPassword, passwords_to_keep, remaining_backups
 from swarmbook.providers import costs_money, provider_for
 from swarmbook.providers.base import Found, NetworkPlanner, Provider
 from swarmbook.providers.generic.keys import key_checks
@@ -51,7 +51,6 @@ from swarmbook.ssh.keys import (
 )
 from swarmbook.ssh.probe import Probe, line, word
 from swarmbook.state.billing import record_orders
-from swarmbook.state.cluster import Cluster
 
 #: The IP protocol of an encrypted overlay.
 _ESP_PROTOCOL = "50"
@@ -382,30 +381,32 @@ def doomed(book: Book) -> Table:
 def _removable_resources(book: Book) -> tuple[str, ...]:
     resources = provider_for(book).doomed()
     nodes = [node.name for node in book.cluster.nodes] if resources else []
-    set_aside = [f"{node}'s {description}" for node, description in set_aside_on_machines(book, nodes)]
-    return (*resources, *set_aside, *_describe_folder(book.cluster))
+    saved_data = [f"{node}'s {description}" for node, description in saved_data_on_machines(book, nodes)]
+    return (*resources, *saved_data, *_describe_folder(book))
 
 
-def _describe_folder(cluster: Cluster) -> list[str]:
+def _kept_passwords(book: Book) -> list[KeptPassword]:
+    return passwords_to_keep(book.cluster) if remaining_backups(book.cluster, book.params) else []
+
+
+def _describe_folder(book: Book) -> list[str]:
     """Describe the cluster's folder, unless it holds only this command's lock.
 
     Even a run that stopped after creating the SSH key leaves a folder.
     """
-    folder = cluster.folder
+    folder = book.cluster.folder
     kept = {path.name for path in folder.iterdir()} - {"lock", "lock.json"} if folder.is_dir() else set()
     if not kept:
         return []
     thing = f"folder {folder} with the cluster's keys, certificates and secrets"
-    if (password := folder / "secrets" / PASSWORD).exists():
-        places = ", ".join(repositories_used_by(cluster)) or "backup_repository"
-        thing += (
-            f", including the password without which the backups in {places} cannot be read (copy {password} first)"
-        )
+    if files := [str(password.target) for password in _kept_passwords(book)]:
+        places = ", ".join(remaining_backups(book.cluster, book.params))
+        thing += f"; the password of the backups in {places} is kept as {', '.join(files)}"
     return [thing]
 
 
 class CancelMachines(Step[tuple[str, ...], None]):
-    """Remove machines, disks, network, keys and the cluster's folder.
+    """Remove machines, disks, network, keys and the cluster's folder. Keep the password of any remaining backups.
 
     Raises:
         ConfirmationMissing: The parameter ``confirm`` is not ``CANCEL``.
@@ -439,6 +440,8 @@ class CancelMachines(Step[tuple[str, ...], None]):
                 seen="\n".join(unapproved),
                 next="to review and approve the complete list: swarmbook cancel PARAMS",
             )
+        for password in _kept_passwords(book):
+            password.save()
         provider_for(book).destroy()
         book.close()
         release_all_sources(book.cluster)

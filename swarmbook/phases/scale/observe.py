@@ -9,8 +9,8 @@ from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.consul.agent_tokens import nodes_with_tokens
 from swarmbook.components.consul.api import api, retry_if_leader_exists
 from swarmbook.components.consul.tokens import list_tokens
+from swarmbook.components.galera.doomed_data import saved_data_on_machines
 from swarmbook.components.galera.probe import Member, member_probe
-from swarmbook.components.galera.set_aside import set_aside_on_machines
 from swarmbook.components.galera.stack import member_secret_names
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
@@ -30,7 +30,7 @@ class Topology:
         members: The members that have a service, by node; None if the node's machine is gone.
         other_databases: For each leaving node, the stacks of other databases that run a member on it.
         peers: The nodes whose Consul server is a Raft peer.
-        resources: The resources and set-aside data of the leaving machines, as pairs of node and resource.
+        resources: The resources and saved data of the leaving machines, as pairs of node and resource.
         secrets: The swarm secrets that only the removed members use.
         missing_machines: The leaving nodes whose machine no longer exists.
         with_token: The leaving nodes whose token Consul still accepts.
@@ -122,7 +122,7 @@ def observe_topology(book: Book) -> Topology:
             members={name: members.get(name) for name in specs},
             other_databases={name: found for name, found in other_databases.items() if found},
             peers=frozenset(raft_peers(book, server)) if server is not None else frozenset(),
-            resources=(*parts, *set_aside_on_machines(book, {node for node, _ in parts} - set(gone))),
+            resources=(*parts, *saved_data_on_machines(book, {node for node, _ in parts} - set(gone))),
             secrets=tuple(sorted(s for s in book.engine(manager).secrets() if stack.secret_base(s) in stale)),
             missing_machines=gone,
             with_token=nodes_with_tokens(tokens).intersection(leaving),

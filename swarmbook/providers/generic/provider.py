@@ -390,7 +390,11 @@ class GenericProvider(Provider):
                 if is_installed
             ]
         except (HostUnreachable, WaitTimeout) as error:
-            error.next = f"start the host; if it is permanently lost: rm -r {self._book.cluster.folder}"
+            folder = self._book.cluster.folder
+            error.next = (
+                f"start the host; if it is permanently lost, copy {folder}/secrets/backup-password to keep any backups "
+                f"readable, and then: rm -r {folder}"
+            )
             raise
         if installed:
             raise OutOfOrder(

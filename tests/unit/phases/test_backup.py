@@ -24,7 +24,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup import restic as restic_module
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Reader, required_space
-from swarmbook.components.backup.repository import PASSWORD, contents_of, record_repository_use, repository_address
+from swarmbook.components.backup.repository import contents_of, record_repository_use, repository_address
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.backup.source import choose_backup_source
 from swarmbook.components.backup.table_checks import TableReport, parse_table_report
@@ -37,7 +37,6 @@ from swarmbook.model.snapshots import Snapshot, read_snapshots, retained_snapsho
 from swarmbook.params import Params
 from swarmbook.phases.backup.restore_test import compare_checksums
 from swarmbook.phases.backup.step import RepositoryState, TakeBackup
-from swarmbook.phases.provision.step import _describe_folder
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import DataDirectory
 from swarmbook.phases.restore.step import DesiredRestore, Restore, RestoreState
@@ -330,14 +329,6 @@ def test_a_repository_that_disappeared_is_not_created_again(open_book: Callable[
     record_repository_use(book)
     with raises(Code.REPOSITORY_NOT_THERE, "backup_repository"):
         contents_of(book)
-
-
-def test_cancel_lists_the_backup_repositories_whose_password_it_would_delete(open_book: Callable[..., Book]) -> None:
-    book = open_book("26", backup_repository="/mnt/nas")
-    record_repository_use(book)
-    assert "/mnt/nas" not in _describe_folder(book.cluster)[0]
-    book.cluster.secret(PASSWORD)
-    assert "/mnt/nas" in _describe_folder(book.cluster)[0]
 
 
 def facts(checked: str, sums: str) -> dict[str, list[str]]:

@@ -38,7 +38,10 @@ INSTALLED = Installation(
     volumes=("galera-data",),
     images=("swarmbook/galera:1",),
     data="/srv/galera data",
-    set_aside=("/srv/galera data/forked-20261226T102000Z",),
+    saved_data=(
+        "/srv/galera data/backups",
+        "/srv/galera data/forked-20261226T102000Z",
+    ),
     files=("/etc/docker/swarmbook", "/etc/swarmbook"),
     engine_before=OriginalEngineState.ABSENT,
     disk="/dev/sdb",

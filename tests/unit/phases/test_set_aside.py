@@ -6,7 +6,7 @@ import pytest
 
 from swarmbook.base.errors import ConfirmationMissing, HostUnreachable, UsageError, WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.galera import set_aside as doomed_data
+from swarmbook.components.galera import doomed_data
 from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.model.change import Action, Word
 from swarmbook.model.node import Endpoint
@@ -126,15 +126,35 @@ def test_the_directories_of_doomed_machines_are_named_and_an_unchecked_machine_g
     monkeypatch.setattr(doomed_data, "VOLUMES", str(folder / "no-volumes"))
     book = book_of(phase)
     (book.cluster.pki_folder / "replication").mkdir(parents=True)
-    ((node, description),) = doomed_data.set_aside_on_machines(book, ["sw1", "sw2"])
+    ((node, description),) = doomed_data.saved_data_on_machines(book, ["sw1", "sw2"])
     assert node == "sw1" and str(folder / NAME) in description
     assert "sw2" in capsys.readouterr().err
+
+
+def test_the_backups_of_a_doomed_machine_are_named_if_there_are_any(book_of, folder, monkeypatch):
+    monkeypatch.setattr(doomed_data, "VOLUMES", str(folder / "volumes"))
+    book = book_of(PhaseId.CANCEL)
+    (book.cluster.pki_folder / "replication").mkdir(parents=True)
+    repositories = [folder / "backups", folder / "volumes/shop-data/_data/backups"]
+    for repository in repositories:
+        (repository / "snapshots").mkdir(parents=True)
+    assert len(doomed_data.saved_data_on_machines(book, ["sw1"])) == 1
+    for repository in repositories:
+        (repository / "snapshots/1a2b").touch()
+    listed = [description for _, description in doomed_data.saved_data_on_machines(book, ["sw1"])]
+    assert [listed[0], listed[2]] == [f"backups and archived binary logs in {path}" for path in repositories]
+
+
+def test_destroy_names_only_the_backups_that_it_deletes():
+    installation = Installation(data="/srv/galera", saved_data=("/srv/galera/backups", "/srv/galera2/backups"))
+    planned = [(change.action, change.path) for change in plan_destroy({"sw1": installation})]
+    assert planned == [(Action.REMOVE_BACKUPS, "/srv/galera/backups"), (Action.REMOVE_DATA, "/srv/galera")]
 
 
 def test_destroy_names_only_the_directories_that_it_deletes():
     doomed = (f"/srv/galera/{NAME}", f"/var/lib/docker/volumes/shop-data/_data/{NAME}")
     kept = (f"/srv/galera2/{NAME}", f"/var/lib/docker/volumes/other-data/_data/{NAME}")
-    changes = plan_destroy({"sw1": Installation(data="/srv/galera", volumes=("shop-data",), set_aside=doomed + kept)})
+    changes = plan_destroy({"sw1": Installation(data="/srv/galera", volumes=("shop-data",), saved_data=doomed + kept)})
     named = [(change.path, change.word) for change in changes if change.action is Action.REMOVE_SET_ASIDE]
     assert named == [(path, Word.DESTROY) for path in doomed]
 
