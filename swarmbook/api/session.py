@@ -20,7 +20,7 @@ from swarmbook.api.results import Run
 from swarmbook.api.signed_approvals import claim_approvals, usable_approvals, use_up_approvals
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
-from swarmbook.base.hints import current_file
+from swarmbook.base.hints import current_file, file_environment
 from swarmbook.base.secrets import mask, resolve_existing
 from swarmbook.base.terminal import say
 from swarmbook.base.text import format_count, shell_quoted
@@ -342,6 +342,7 @@ class Session:
                 **RunFolder(folder).environment(),
                 "SWARMBOOK_HOME": str(cluster.root),
                 **cluster.child_environment(),
+                **({} if self._standalone else file_environment()),
             }
             note = "" if self._standalone else cluster_note(self.params)
             self._announce(console, folder, note, plan)

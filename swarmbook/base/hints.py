@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Collection
 
@@ -10,6 +11,8 @@ from swarmbook.base.text import shell_quoted
 _COMMAND_WITH_PARAMS = re.compile(r"(\bswarmbook (?:--debug )?[a-z-]+ )PARAMS\b(?!\.\.\.)")
 _SSH_WITHOUT_SUDO = re.compile(r"\bswarmbook ssh (?!--sudo)")
 _PROGRAM_AND_WORD = re.compile(r"(?<![\w./-])swarmbook(?= (?:--debug )?([a-z-]+))")
+#: The variable that gives a run's kernels the absolute path of its parameter file.
+FILE_VARIABLE = "SWARMBOOK_RUN_PARAMS"
 _file = ""
 _sudo = False
 _program = ""
@@ -45,6 +48,11 @@ def insert_program(text: str) -> str:
 def current_file() -> str:
     """Return the parameter file of this process; empty if it is unknown."""
     return _file
+
+
+def file_environment() -> dict[str, str]:
+    """Return the environment variables that name this process's parameter file to a kernel."""
+    return {FILE_VARIABLE: os.path.abspath(_file) if _file else ""}
 
 
 def insert_params_file(text: str, file: str = "") -> str:

@@ -10,7 +10,8 @@ from swarmbook.base.errors import SwarmbookError, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
-from swarmbook.components.backup.repository import contents_of, owner_of
+from swarmbook.components.backup.metrics import BackupMetric
+from swarmbook.components.backup.repository import contents_of, owner_of, repository_address
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.services import backup_stack
 from swarmbook.components.consul.api import api
@@ -30,6 +31,7 @@ from swarmbook.components.monitoring.api import locate_prometheus
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.standby.last_comparison import COMPARE_COMMAND, describe_comparison, read_comparison
 from swarmbook.components.standby.pair import observe_cluster
+from swarmbook.diagnosis.restorable import read_backup_metrics
 from swarmbook.images.releases import DEFAULT_VERSION
 from swarmbook.model.corrections import HAS_CORRECTIONS, describe_modes
 from swarmbook.ssh.hosts import Host
@@ -48,6 +50,7 @@ _WORST_FIRST = (
     "binary-logs",
     "schedule",
     "archive",
+    "test-restore",
     "machines",
     "members",
     "managers",
@@ -57,8 +60,15 @@ _WORST_FIRST = (
     "kit",
 )
 #: The requirements that a run does not name while the key's requirement is unmet, because that one must be fixed first.
-_DEPENDENTS = {"repository": ("backup", "archive", "schedule"), "binary-logs": ("archive",), "alerts": ("heartbeat",)}
+_DEPENDENTS = {
+    "repository": ("backup", "archive", "schedule", "test-restore"),
+    "backup": ("test-restore",),
+    "binary-logs": ("archive",),
+    "alerts": ("heartbeat",),
+}
 _MAX_NAMED = 4
+#: The schedulers run a test restore every week.
+_TEST_RESTORE_DAYS = 8
 
 
 @dataclass(frozen=True)
@@ -130,6 +140,11 @@ class Facts:
         )
 
     @cached_property
+    def backup_metrics(self) -> Mapping[str, int]:
+        """The highest value of each backup metric."""
+        return read_backup_metrics(self.book)
+
+    @cached_property
     def consul_series(self) -> tuple[int, ...]:
         """The release series of the running Consul."""
         node = self.params.nodes[0]
@@ -152,7 +167,7 @@ class Facts:
     @cached_property
     def kit_is_current(self) -> bool:
         """Whether the latest recovery kit is current."""
-        return is_exported(self.book.cluster)
+        return is_exported(self.params, repository_address(self.book))
 
     def services(self, stack: str) -> list[str]:
         """List the deployed services of a stack."""
@@ -217,6 +232,22 @@ def _check_recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> 
     if not times:
         return False, "none"
     return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(UTC):%Y-%m-%d %H:%M} UTC"
+
+
+def _check_test_restore(facts: Facts) -> Result:
+    def latest(metric: BackupMetric) -> int:
+        return facts.backup_metrics.get(metric.value, 0)
+
+    passed = max(latest(BackupMetric.VERIFIED), latest(BackupMetric.PROVEN))
+    if latest(BackupMetric.FAILED_TEST) > passed:
+        return False, "the last test failed"
+    # A standby's logs cannot be replayed, so its test restore rarely compares rows.
+    proven = passed if facts.params.standby_of else latest(BackupMetric.PROVEN)
+    if not proven:
+        return False, "none that compared rows" if passed else "none"
+    if proven < latest(BackupMetric.NEW_HISTORY):
+        return False, "none since the last restore or rollback"
+    return _check_recent(facts, [datetime.fromtimestamp(proven, UTC)], timedelta(days=_TEST_RESTORE_DAYS))
 
 
 def _check_receivers(facts: Facts, *kinds: str) -> Result:
@@ -343,6 +374,12 @@ REQUIREMENTS = (
         lambda facts: _check_deployed(facts, backup_stack(facts.params), facts.params.with_backups),
     ),
     Requirement(
+        "test-restore",
+        f"a test restore has passed in the last {_TEST_RESTORE_DAYS} days",
+        "swarmbook backup PARAMS --verify",
+        _check_test_restore,
+    ),
+    Requirement(
         "alerts",
         "alerts are sent to a person",
         f"set alert_email or alert_webhook; {_RUN_ADVICE}; then: swarmbook alerts PARAMS --test",
@@ -356,7 +393,7 @@ REQUIREMENTS = (
     ),
     Requirement(
         "kit",
-        "a recovery kit has been exported since the nodes and secrets last changed",
+        "a recovery kit has been exported since the nodes, secrets and repository last changed",
         "swarmbook export-kit PARAMS --to PUBLIC_KEY --out FILE",
         lambda facts: (facts.kit_is_current, "exported" if facts.kit_is_current else "missing or outdated"),
     ),

@@ -32,6 +32,11 @@ def _metrics_probe(params: Params) -> Probe[list[tuple[str, int]]]:
 
 def restorable_summary(book: Book) -> str:
     """Describe the latest restorable point and its last proof, as the nodes know them; empty without a backup."""
+    return describe_restorable(read_backup_metrics(book))
+
+
+def read_backup_metrics(book: Book) -> dict[str, int]:
+    """Return the highest value of each backup metric on the nodes that respond."""
     probe = _metrics_probe(book.params)
 
     def ask(host: Host) -> list[tuple[str, int]]:
@@ -42,7 +47,7 @@ def restorable_summary(book: Book) -> str:
 
     # Sorting puts the highest value of each metric last.
     samples = sorted(sample for samples in book.fleet.each(ask).values() for sample in samples)
-    return describe_restorable(dict(samples))
+    return dict(samples)
 
 
 def describe_restorable(times: Mapping[str, int]) -> str:

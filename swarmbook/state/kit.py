@@ -21,7 +21,7 @@ from swarmbook.state.cluster import Cluster
 
 _FORMAT = Format("the recovery kit", 1)
 _MANIFEST = "kit.json"
-#: The file in the cluster's folder that stores the digest of its keys and secrets at the last export.
+#: The file in the cluster's folder that stores the digest of its keys, secrets and repository at the last export.
 _EXPORT_DIGEST_FILE = "kit.sha256"
 #: The file in a replacement cluster's folder that names the repository of the original cluster's schedulers.
 _RESERVED_REPOSITORY_FILE = "reserved-repository"
@@ -96,6 +96,26 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
     }
     for pattern in ("[4-8][0-9]_*.ipynb", "*.py"):
         files |= {f"notebooks/{file.name}": file.read_bytes() for file in (cluster.root / "notebooks").glob(pattern)}
+    values, referenced = _embed_references(cluster, params)
+    digest = _digest(cluster, repository, referenced)
+    files |= referenced
+    files[f"cluster/{_EXPORT_DIGEST_FILE}"] = digest.encode()
+    parameters = {"cluster": params.cluster, **values, "backup_repository": repository}
+    files[_MANIFEST] = json.dumps({"format": 1, "parameters": parameters}).encode()
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w:gz") as tar:
+        for path, content in files.items():
+            entry = tarfile.TarInfo(path)
+            entry.size = len(content)
+            entry.mode = 0o600
+            tar.addfile(entry, io.BytesIO(content))
+    write_private(out, _encrypt(stream.getvalue(), recipients))
+    write_private(cluster.folder / _EXPORT_DIGEST_FILE, digest)
+
+
+def _embed_references(cluster: Cluster, params: Params) -> tuple[dict[str, Any], dict[str, bytes]]:
+    """Return the parameters as a kit stores them, and the secrets and files that they refer to."""
+    files: dict[str, bytes] = {}
 
     def include_file(name: str, source: str) -> str:
         path = cluster.root / Path(source).expanduser()
@@ -125,23 +145,21 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
         return f"{value[: match.start()]}file:{_FOLDER_PLACEHOLDER}/{name}"
 
     values = {name: embed_references(name, value) for name, value in params.model_dump(exclude_defaults=True).items()}
-    parameters = {"cluster": params.cluster, **values, "backup_repository": repository}
-    files[_MANIFEST] = json.dumps({"format": 1, "parameters": parameters}).encode()
-    stream = io.BytesIO()
-    with tarfile.open(fileobj=stream, mode="w:gz") as tar:
-        for path, content in files.items():
-            entry = tarfile.TarInfo(path)
-            entry.size = len(content)
-            entry.mode = 0o600
-            tar.addfile(entry, io.BytesIO(content))
-    write_private(out, _encrypt(stream.getvalue(), recipients))
-    write_private(cluster.folder / _EXPORT_DIGEST_FILE, _digest(cluster))
+    return values, files
 
 
-def is_exported(cluster: Cluster) -> bool:
-    """Tell whether a kit has been exported since the cluster's nodes, CAs or generated secrets last changed."""
+def is_exported(params: Params, repository: str) -> bool:
+    """Tell whether the last kit has the cluster's current nodes, keys, secrets and backup repository.
+
+    Raises:
+        UsageError: A secret or file that the parameters refer to is missing.
+    """
+    cluster = Cluster(params.cluster)
     file = cluster.folder / _EXPORT_DIGEST_FILE
-    return file.exists() and file.read_text("utf-8") == _digest(cluster)
+    if not file.exists():
+        return False
+    _, referenced = _embed_references(cluster, params)
+    return file.read_text("utf-8") == _digest(cluster, repository, referenced)
 
 
 def reserved_repository(cluster: Cluster) -> str:
@@ -184,10 +202,11 @@ def _files_below(folder: Path) -> Iterator[tuple[str, bytes]]:
     return ((str(file.relative_to(folder)), file.read_bytes()) for file in sorted(folder.rglob("*")) if file.is_file())
 
 
-def _digest(cluster: Cluster) -> str:
-    patterns = ("cluster.json", "secrets/*", "pki/*/ca.pem")
-    files = (file for pattern in patterns for file in sorted(cluster.folder.glob(pattern)))
-    return hashlib.sha256(b"\0".join(file.read_bytes() for file in files)).hexdigest()
+def _digest(cluster: Cluster, repository: str, referenced: Mapping[str, bytes]) -> str:
+    patterns = ("cluster.json", "id_ed25519", "secrets/*", "pki/*/ca.pem")
+    contents = [file.read_bytes() for pattern in patterns for file in sorted(cluster.folder.glob(pattern))]
+    contents += [name.encode() + b"\0" + content for name, content in sorted(referenced.items())]
+    return hashlib.sha256(b"\0".join([repository.encode(), *contents])).hexdigest()
 
 
 def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:

@@ -6,6 +6,7 @@ from typing import Any
 
 import yaml
 
+from swarmbook.base.text import shell_quoted
 from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.galera.members import ROLES, endpoint_name, member_name, monitoring_service, monitoring_stack
 from swarmbook.params import Params
@@ -71,8 +72,8 @@ def required_metrics(params: Params) -> dict[str, int]:
     return required
 
 
-def rules_yaml(params: Params) -> str:
-    """Return ``rules.yaml`` with the parameters substituted."""
+def rules_yaml(params: Params, params_file: str = "") -> str:
+    """Return ``rules.yaml`` with the parameters substituted. The alerts' commands name ``params_file``, if given."""
     # Both certificate alerts have thresholds well below certificate_renew_days, so they fire only if renewal is
     # overdue.
     page_days = min(45, params.certificate_renew_days // 4)
@@ -95,6 +96,9 @@ def rules_yaml(params: Params) -> str:
     }
     text = files("swarmbook.components.monitoring").joinpath("rules.yaml").read_text("utf-8")
     rules = yaml.safe_load(_PLACEHOLDER.sub(lambda match: str(values[match[1]]), text.partition("\ngroups:\n")[2]))
+    for annotations in (rule.get("annotations", {}) for group in rules for rule in group["rules"]):
+        if params_file and "next" in annotations:
+            annotations["next"] = annotations["next"].replace(" PARAMS", f" {shell_quoted(params_file)}")
     generated: list[object] = [
         {
             "record": "swarmbook:nodes_without_metric",

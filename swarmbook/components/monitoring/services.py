@@ -13,6 +13,7 @@ from swarmbook.components.galera.members import monitoring_service, monitoring_s
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.monitoring.alertmanager import alertmanager_yml
 from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
+from swarmbook.components.monitoring.named_file import file_for_alerts
 from swarmbook.components.stack_step import DesiredStack
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.node_labels import labelled_placement
@@ -86,7 +87,7 @@ def desired_monitoring(book: Book) -> DesiredMonitoring:
     }
     texts = {
         "prometheus": prometheus_yml(params),
-        "rules": rules_yaml(params),
+        "rules": rules_yaml(params, file_for_alerts(book)),
         "ca": book.authority(Purpose.DATABASE).bundle.decode(),
     }
     if alert_ca := read_ca_file(params, "alert_ca_file"):

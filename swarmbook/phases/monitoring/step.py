@@ -10,6 +10,7 @@ from swarmbook.components.galera.members import (
     monitoring_service,
     monitoring_stack,
 )
+from swarmbook.components.monitoring.named_file import remember_file_for_alerts
 from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, images_by_node
 from swarmbook.components.stack_step import StackState, StackStep
 from swarmbook.components.swarm import stack
@@ -125,6 +126,7 @@ class DeployMonitoring(StackStep[MonitoringState, DesiredMonitoring]):
         ]
 
     def prepare(self, book: Book, wanted: DesiredMonitoring, seen: MonitoringState, todo: Todo) -> None:
+        remember_file_for_alerts(book)
         for change in todo.take(Action.PUT_FILES):
             book.fleet[change.host].put(_README_FILE, _README_TEXT)
             book.fleet[change.host].put(_IDENTITY_FILE, wanted.identities[change.host])

@@ -7,7 +7,9 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from swarmbook.book.book import Book
 from swarmbook.cli import main
+from swarmbook.components.backup.repository import repository_address
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.params import load_params
 from swarmbook.state.cluster import Cluster
@@ -23,6 +25,11 @@ PARAMS = {
 
 def swarmbook(*arguments):
     return CliRunner().invoke(main, [str(each) for each in arguments])
+
+
+def is_current(file="prod.yaml", **changes):
+    params = load_params(file).model_copy(update=changes)
+    return is_exported(params, repository_address(Book("", params)))
 
 
 @pytest.fixture
@@ -54,7 +61,7 @@ def kit(tmp_path, monkeypatch, move_to):
     )
     cluster.secret("galera-password")
     cluster.secret("consul-management-token")
-    assert not is_exported(cluster)
+    assert not is_current()
     to = ["--to", tmp_path / "alice.pub", "--to", made.stderr.split()[-1]]
     result = swarmbook("export-kit", "prod.yaml", *to, "--out", tmp_path / "prod.kit")
     assert result.exit_code == 0, result.output
@@ -74,20 +81,31 @@ def test_each_recipient_can_import_the_kit_into_a_working_project(kit, move_to, 
     assert Path(params.mariadb_settings[1].removeprefix("file:")).read_text().endswith("wait_timeout=5\n")
     assert Path(params.ssh_key_file).read_text() == "a private key" and Path("notebooks/40_own.ipynb").exists()
     assert PASSWORD not in Path("params/prod.yaml").read_text()
+    assert is_current("params/prod.yaml")
     assert not any(file.stat().st_mode & 0o077 for file in cluster.folder.rglob("*") if file.is_file())
 
 
-def test_a_new_secret_makes_the_exported_kit_out_of_date(kit):
-    assert is_exported(Cluster("prod"))
+def test_a_kit_is_outdated_by_another_repository_or_supplied_secret(kit, monkeypatch):
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
+    assert is_current(wait_timeout=15)
+    assert not is_current(backup_repository="sftp:nas:/elsewhere")
+    assert not is_current(backup_password="generate")
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD[::-1])
+    assert not is_current()
+
+
+def test_a_new_secret_makes_the_exported_kit_out_of_date(kit, monkeypatch):
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
+    assert is_current()
     Cluster("prod").secret("another-password")
-    assert not is_exported(Cluster("prod"))
+    assert not is_current()
 
 
 def test_a_kit_that_cannot_be_written_does_not_count_as_exported(kit, monkeypatch):
     monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
     Cluster("prod").secret("another-password")
     result = swarmbook("export-kit", "prod.yaml", "--to", kit.parent / "alice.pub", "--out", kit / "below-a-file")
-    assert result.exit_code != 0 and not is_exported(Cluster("prod"))
+    assert result.exit_code != 0 and not is_current()
 
 
 @pytest.mark.parametrize(("who", "cut"), [("stranger", 0), ("alice", 20)])

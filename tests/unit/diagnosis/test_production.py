@@ -1,5 +1,6 @@
 """The requirements for production, checked against given facts."""
 
+import time
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -8,6 +9,7 @@ import pytest
 
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
+from swarmbook.components.backup.metrics import BackupMetric
 from swarmbook.components.backup.restic import Contents
 from swarmbook.diagnosis.production import Facts, Server, assess, report
 from swarmbook.images.releases import DEFAULT_VERSION
@@ -32,6 +34,7 @@ def facts_of(file: str = "generic", age: timedelta = timedelta(0), **changes: An
         "engine_versions": dict.fromkeys(params.nodes, "26.1.5+dfsg1"),
         "receivers": ["email", "heartbeat"],
         "kit_is_current": True,
+        "backup_metrics": {BackupMetric.PROVEN: int(facts.now.timestamp())},
         "services": lambda stack: ["service"],
     }
     vars(facts).update(healthy | changes)
@@ -80,6 +83,24 @@ def test_the_shipped_parameter_files_use_the_production_profile(file: str) -> No
 )
 def test_unmet_production_requirements_are_reported(changes: dict[str, Any], names: list[str]) -> None:
     assert unmet(facts_of(**changes)) == names
+
+
+@pytest.mark.parametrize(
+    ("days_ago", "is_met"),
+    [
+        ({}, False),
+        ({"PROVEN": 7}, True),
+        ({"PROVEN": 9}, False),
+        ({"VERIFIED": 1}, False),
+        ({"PROVEN": 2, "FAILED_TEST": 1}, False),
+        ({"PROVEN": 1, "FAILED_TEST": 2}, True),
+        ({"PROVEN": 2, "NEW_HISTORY": 1}, False),
+        ({"PROVEN": 1, "NEW_HISTORY": 2}, True),
+    ],
+)
+def test_a_recent_test_restore_of_the_current_history_is_required(days_ago: dict[str, int], is_met: bool) -> None:
+    metrics = {BackupMetric[name]: int(time.time()) - days * 86400 for name, days in days_ago.items()}
+    assert unmet(facts_of(backup_metrics=metrics)) == ([] if is_met else ["test-restore"])
 
 
 def test_a_requirement_that_cannot_be_checked_is_not_met() -> None:
