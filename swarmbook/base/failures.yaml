@@ -790,7 +790,7 @@ alter-refused:
   title: A schema change was refused
   codes: [alter-refused]
   means: A statement is invalid, has failed its trial, would give the members different rows, or is neither short nor safe to copy. A file is also refused if it cannot continue with the same result,
-    or if some of its tables have been replaced. The refused statement has not run. Some checks run immediately before each statement, so earlier statements may have been applied.
+    if some of its tables have been replaced, or if it was applied under another path. The refused statement has not run. Some checks run immediately before each statement, so earlier statements may have been applied.
   fix: |
     Correct the problem that the error describes. If the only problem is a long write pause, you can accept the pause with `--max-pause`.
     Then repeat the command, which skips the statements that have been applied. See `docs/alter.md`.

@@ -23,6 +23,7 @@ from swarmbook.cli.completion import node_names
 from swarmbook.cli.status import exec_openssh
 from swarmbook.params import Params
 lazy from swarmbook.components.galera.client import Client
+lazy from swarmbook.components.sql.splitting import for_client, with_original_line_ends
 
 #: The input is held in the member's memory while it runs.
 _MAX_INPUT_BYTES = 16 << 20
@@ -85,7 +86,7 @@ def _print_text(client: Client, statements: bytes) -> None:
         except BrokenPipeError:  # as after `| head`; the remaining statements still run
             os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
-    output = client.run(statements, write, table=sys.stdout.isatty())
+    output = client.run(for_client(statements), write, table=sys.stdout.isatty())
     if output.exit == _TIMED_OUT:
         raise WaitTimeout(
             "the statements did not finish within wait_timeout; the server may still complete the current statement",
@@ -99,7 +100,7 @@ def _print_text(client: Client, statements: bytes) -> None:
 def _print_json(client: Client, statements: bytes) -> None:
     printed = False
     try:
-        for rows in client.results(statements):
+        for rows in client.results(with_original_line_ends(statements)):
             say(json.dumps(rows, default=lambda binary: f"0x{binary.hex().upper()}"))
             printed = True
     except pymysql.Error as error:

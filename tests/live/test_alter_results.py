@@ -168,7 +168,8 @@ def test_files_are_told_apart_by_their_path_in_any_checkout(cluster, tmp_path):
     for checkout in ("first", "second"):
         subprocess.run(["git", "init", "-q", tmp_path / checkout], check=True)
     alter_file(cluster, tmp_path / "first/1/sql/up.sql", text).expect(0, "skipped: down section")
-    alter_file(cluster, tmp_path / "first/2/sql/up.sql", text).expect(0)
+    alter_file(cluster, tmp_path / "first/2/sql/up.sql", text, "--yes").refused(2, "--again")
+    alter_file(cluster, tmp_path / "first/2/sql/up.sql", text, "--again", "--yes").expect(0)
     repeated = tmp_path / "second/2/sql/up.sql"
     alter_file(cluster, repeated, text, "--yes").expect(0, "--again")
     alter_file(cluster, tmp_path / "archive/2/sql/up.sql", text).expect(0, "--again")
@@ -312,12 +313,23 @@ def test_a_continued_file_keeps_its_last_insert_id_and_its_variables(cluster):
         CREATE TABLE permission (name VARCHAR(20) PRIMARY KEY, role INT NOT NULL);
         INSERT INTO permission VALUES ('export', 99)""",
     )
-    script = """SET @name = 'export'; BEGIN; INSERT INTO role (name) VALUES ('auditor');
-        INSERT INTO permission VALUES (@name, LAST_INSERT_ID()); COMMIT;"""
+    script = """SET @name = 'export'; INSERT INTO role (name) VALUES ('auditor');
+        INSERT INTO permission VALUES (@name, LAST_INSERT_ID());"""
     alter_file(cluster, "auditor.sql", script).refused(3, "1062")
     sql(cluster, "DELETE FROM permission")
     alter_file(cluster, "auditor.sql", script).expect(0)
     assert everywhere(cluster, "SELECT id FROM role; SELECT * FROM permission").split() == ["1", "export", "1"]
+
+
+def test_a_failed_transaction_is_rolled_back_and_then_repeated_as_a_whole(cluster):
+    sql(cluster, SMALL)
+    script = "ALTER DATABASE COLLATE latin1_bin; BEGIN; UPDATE t SET n = n * 10; INSERT INTO t VALUES (2, 0); COMMIT;"
+    alter_file(cluster, "scale.sql", script).refused(3, "1062")
+    assert everywhere(cluster, "SELECT n FROM t ORDER BY id").split() == ["1", "2"]
+    sql(cluster, "DELETE FROM t WHERE id = 2")
+    alter_file(cluster, "scale.sql", script).expect(0)
+    assert everywhere(cluster, "SELECT n FROM t ORDER BY id").split() == ["10", "0"]
+    assert everywhere(cluster, "SELECT @@collation_database") == "latin1_bin"
 
 
 def test_a_file_is_not_continued_if_a_variable_would_have_another_value(cluster):

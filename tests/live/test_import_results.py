@@ -9,7 +9,8 @@ from swarmbook.model.plan import read_plan
 from swarmbook.phases.migrate import staging
 
 from . import sources
-from .test_migrate import address, app, checks, empty, everywhere, killed_after, lab, root  # noqa: F401
+from .conftest import until
+from .test_migrate import address, app, checks, empty, enable_imported_event, everywhere, killed_after, lab, root  # noqa: F401
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("empty")]
 
@@ -139,6 +140,22 @@ def test_a_script_may_query_the_catalog_and_cause_long_warnings(cluster):
     load(cluster, f"{script}\nINSERT IGNORE INTO t VALUES (900, '{'x' * 2000}')//").refused(2, "warning 1265")
     load(cluster, script).expect(0)
     assert everywhere(cluster, "SELECT COUNT(*), COUNT(s) FROM t").split() == ["300", "0"]
+
+
+def test_a_direct_load_keeps_the_transactions_of_the_file(cluster):
+    app(cluster, "CREATE TABLE t (id INT PRIMARY KEY) SELECT 1 id")
+    script = """BEGIN; INSERT INTO t VALUES (2); COMMIT; INSERT INTO t VALUES (3);
+        BEGIN; INSERT INTO t VALUES (4); DO 1; INSERT INTO t VALUES (1); COMMIT;"""
+    load(cluster, script, "--yes").refused(3, "1062")
+    assert everywhere(cluster, "SELECT id FROM t ORDER BY id").split() == ["1", "2", "3"]
+
+
+def test_an_imported_event_runs_only_after_the_printed_statement(cluster):
+    script = "CREATE TABLE t (n INT PRIMARY KEY); CREATE EVENT daily ON SCHEDULE EVERY 1 SECOND DO REPLACE t SET n = 1;"
+    load(cluster, script).expect(0, "ENABLE")
+    assert everywhere(cluster, "SELECT n FROM t") == ""
+    enable_imported_event(cluster)
+    until(lambda: app(cluster, "SELECT n FROM t"))
 
 
 def test_a_repeated_seed_file_gets_the_same_ids(cluster):
@@ -323,8 +340,7 @@ def test_a_repeated_import_of_rows_does_not_double_them(cluster):
     app(cluster, "CREATE TABLE zones (id INT PRIMARY KEY) SELECT 1 id")
     app(cluster, "CREATE TABLE audit (page INT)")
     app(cluster, "CREATE TRIGGER noted AFTER INSERT ON visits FOR EACH ROW INSERT INTO audit VALUES (NEW.page)")
-    # The DDL commits the first rows, which would otherwise be rolled back with the failing batch.
-    rows = "INSERT INTO visits VALUES (1), (2); DROP VIEW IF EXISTS missing; INSERT INTO zones VALUES (1);"
+    rows = "INSERT INTO visits VALUES (1), (2); INSERT INTO zones VALUES (1);"
     load(cluster, rows, "--yes").refused(3, "1062")
     assert everywhere(cluster, "SELECT COUNT(*) FROM visits") == "2"
     app(cluster, "DELETE FROM zones")

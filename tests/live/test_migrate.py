@@ -98,6 +98,12 @@ def prepared(source, privileges="ALL"):
     return source
 
 
+def enable_imported_event(lab):
+    assert app(lab, "SELECT STATUS FROM information_schema.EVENTS") == [("DISABLED",)]
+    statement = checks(lab)["event app.daily"].seen.partition("as root: ")[2]
+    lab.book("sql", "--root", statement).expect(0)
+
+
 def assert_usable(lab, source):
     assert app(lab, VALUES) == source.root(VALUES)
     app(lab, "CALL put(-2)")
@@ -181,6 +187,7 @@ def test_mysql_is_copied_offline_or_imported(lab, empty, tmp_path, series):
         (file := tmp_path / "all.sql.gz").write_bytes(gzip.compress(source.dump("--databases", "mysql", "app")))
         lab.book("migrate", "--dump", str(file)).refused(2, "DESTROY", "app.orders")
         lab.book("migrate", "--dump", str(file), "--yes").expect(0)
+        enable_imported_event(lab)
         assert app(lab, words) == source.root(words)
         assert_usable(lab, source)
     assert [container(lab, node) for node in NODES] == members
@@ -200,6 +207,7 @@ def test_an_import_is_complete_only_after_its_last_statement(lab, empty, address
         running.until(lambda: ("big",) in app(lab, "SHOW TABLES"))
         running.send(signal.SIGINT).expect(130)
         until(lambda: lab.book("migrate", "--dump", str(file), "--yes").code == 0)
+        enable_imported_event(lab)
         assert app(lab, "SELECT COUNT(*), NEXTVAL(s) FROM big") == [(400_000, 1)]
         assert_usable(lab, source)
     lab.book("migrate", "--dump", str(file)).expect(0)

@@ -88,7 +88,7 @@ class Client:
 
     def run(self, statements: bytes, sink: Sink, *, table: bool) -> Output:
         """Run statements with the member's own ``mariadb`` client, and pass its output to ``sink``."""
-        client = self._command("--table" if table else "--batch", "--loose-skip-print-query-on-error")
+        client = self._command("--table" if table else "--batch", "--comments", "--loose-skip-print-query-on-error")
         seconds = self._book.params.wait_timeout
         script = sh(_BATCH_SCRIPT, size=len(statements), seconds=seconds, client=client)
         flow = CommandStreams([f"{self._password}\n".encode(), statements], sink)

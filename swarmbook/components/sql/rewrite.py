@@ -1,5 +1,6 @@
 """Adapt statements, so that every member of a cluster gets the result of a standalone server. No I/O."""
 
+import itertools
 import re
 from collections.abc import Callable
 
@@ -75,6 +76,25 @@ def _rewrite_sequence(statement: Statement) -> Statement:
         position = table_options[0].start() if table_options else len(text)
         text = f"{text[:position]}\nNOCACHE {text[position:]}"
     return statement.with_text(text)
+
+
+def with_disabled_event(statement: Statement) -> Statement:
+    """Make CREATE EVENT create a disabled event. Any other statement stays as it is.
+
+    Example:
+        >>> with_disabled_event(Statement(b"CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO DO 1")).text
+        'CREATE EVENT e ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1'
+    """
+    stored = statement.stored_object
+    if not stored or stored["kind"].upper() != "EVENT" or not statement.match("CREATE"):
+        return statement
+    text = statement.text
+    words = top_level_matches(r"(?<![\w$@.])(ON|ENABLE|DISABLE|COMMENT|DO)(?![\w$])", text, statement.quoted)
+    # The event's name may be one of these words, except for the ON of ON SCHEDULE.
+    after_name = itertools.dropwhile(lambda word: word[0].upper() != "ON", words)
+    clause = next(word for word in after_name if word[0].upper() != "ON")
+    end = clause.end() if clause[0].upper() in ("ENABLE", "DISABLE") else clause.start()
+    return statement.with_text(f"{text[: clause.start()]}DISABLE {text[end:].lstrip()}")
 
 
 def with_standalone_ids(sql: bytes) -> bytes:

@@ -18,7 +18,7 @@ from swarmbook.components.sql.standalone import (
     run_with_time_zones,
     start_standalone,
 )
-from swarmbook.components.sql.statements import TABLE, Statement, database_and_table
+from swarmbook.components.sql.statements import TABLE, Statement, database_and_table, use_statements
 from swarmbook.components.sql.target import Target
 
 #: An empty table takes about 100 kB. More tables than this are kept on the disk instead of in memory.
@@ -67,6 +67,16 @@ class Scratch:
     def prepare(self, statement: Statement) -> None:
         """Check a statement without running it, because its success may depend on rows."""
         self.run(f"PREPARE swarmbook_checked FROM x'{statement.data.hex()}'".encode())
+
+    def alter_database(self, statement: Statement) -> None:
+        """Run ALTER DATABASE. The limited session lacks that privilege, which would also let it alter every table."""
+        if defaults := self.limited.rows("SHOW VARIABLES LIKE 'character_set_collations'"):
+            self.admin.rows("SET character_set_collations = %s", defaults[0][1])
+        self.admin.run(statement.data)
+        # A session caches the collation of its default database until it selects another database.
+        if database := self.limited.value("SELECT DATABASE()"):
+            for use in (*use_statements("information_schema"), *use_statements(database)):
+                self.limited.run(use)
 
     def take_accesses(self) -> list[Access]:
         """Return the privileges that were needed so far, and revoke them."""

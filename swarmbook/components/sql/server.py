@@ -25,6 +25,8 @@ class SqlFailed(WorldError):
     number = 0
     #: The server's message, which may contain row values and must not be shown.
     server_message = ""
+    #: The warnings that :meth:`Server.warnings_of` had received before the error. They must not be shown either.
+    warnings: Sequence[tuple[int, str]] = ()
 
 
 _ROW_VALUE = re.compile(
@@ -107,18 +109,27 @@ class Server:
 
         The warnings that a compound statement prints with SHOW WARNINGS are included.
         """
-        rows = []
+        warnings = []
+        try:
+            for level, code, message in self._warning_rows(sql):
+                if _as_text(level) != "Note":
+                    warnings.append((code, _as_text(message)))
+        except SqlFailed as error:
+            error.warnings = warnings
+            raise
+        return warnings
+
+    def _warning_rows(self, sql: bytes) -> Iterator[Any]:
         with self._undecoded(), self.errors(), self.connection.cursor() as cursor:
             cursor.execute(sql)
             while True:
                 if [column[0] for column in cursor.description or ()] == ["Level", "Code", "Message"]:
-                    rows += cursor.fetchall()
+                    yield from cursor.fetchall()
                 has_warnings = cursor.warning_count
                 if not cursor.nextset():
                     break
             if has_warnings:
-                rows += self.rows("SHOW WARNINGS")
-        return [(code, _as_text(message)) for level, code, message in rows if _as_text(level) != "Note"]
+                yield from self.rows("SHOW WARNINGS")
 
     def exact_row(self, sql: str) -> dict[str, str]:
         """Like :meth:`first_row`, for text that may not be valid UTF-8."""

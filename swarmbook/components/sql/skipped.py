@@ -10,7 +10,6 @@ from swarmbook.model.checks import Check
 DOWN_SECTION = "down section"
 AFTER_EXIT = "statements after EXIT"
 OTHER_VERSIONS = "statements for other server versions"
-TRANSACTION_CONTROL = "statements that control transactions"
 #: A dump has table locks and settings around every table. Sections can hold anything, so they are all listed.
 _MAX_LISTED_RANGES = 8
 #: The client's other terminators, and the beginnings of statements. The lookarounds exclude privileges and clauses.

@@ -22,6 +22,9 @@ DOUBLE_BYTES = {
 }
 #: The client runs USE at the end of its line, even without a delimiter.
 _USE_LINE = re.compile(rb"USE[ \t]+(`[^`\n]+`|[\w-]+)(?=[ \t]*\r?\n)", re.I)
+_OTHER_COMMAND_LINE = re.compile(rb"(exit|quit|status|warnings|nowarning|\\\w)(?=[ \t]*\r?\n)", re.I)
+_SHELL_COMMAND = re.compile(rb"\\!|system[ \t]", re.I)
+_REMOVE_SHELL_COMMANDS = r"remove each such line, for example with: sed -E '/^ *(\\!|system )/d' FILE > NEW_FILE"
 
 
 class UnclearScript(ValueError):
@@ -92,7 +95,8 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
     Raises:
         UnterminatedStatement: The script ends in a string or a comment, or lacks a delimiter that it needs.
         UnclearScript: A statement follows DELIMITER on the same line, where the client ignores it.
-            Also raised if a comment's line ends with a carriage return only, which would hide the next statement.
+            Also raised if a comment's line ends with a carriage return only, which would hide the next statement,
+            and for a shell command.
     """
     buffer = comments = b""
     position = 0
@@ -125,6 +129,9 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
                 delimiter = command[1]
                 position = command.end()
                 continue
+            if _SHELL_COMMAND.match(buffer, position):
+                line += buffer.count(b"\n", counted, position)
+                raise UnclearScript(line, "runs a shell command", _REMOVE_SHELL_COMMANDS)
             span = _find_terminator(buffer, position, delimiter, session.quoted(session.charset))
             if span is None:
                 break
@@ -139,6 +146,61 @@ def split(chunks: Iterable[bytes], *, needs_last_delimiter: bool = True) -> Iter
     if position < len(buffer):
         raise UnterminatedStatement
     yield Statement(b"", comments, line=line + buffer.count(b"\n", counted))
+
+
+def is_saved_with_crlf(script: bytes) -> bool:
+    r"""Tell whether all line ends are CRLF, so that those in strings stand for LF too.
+
+    Example:
+        >>> is_saved_with_crlf(b"DO 'a\r\nb';\r\n"), is_saved_with_crlf(b"DO 'a\r\nb';\n"), is_saved_with_crlf(b"DO 'a\r\nb'")
+        (True, False, False)
+    """
+    if script.count(b"\n") != script.count(b"\r\n"):
+        return False
+    tokens = re.finditer(f"({QUOTED})|{COMMENT}|\n".encode(), script, re.S)
+    return any(b"\n" in token[0] and not token[1] for token in tokens)
+
+
+def with_original_line_ends(script: bytes) -> bytes:
+    """Convert a script that was saved with CRLF to LF. In any other script, CRLF is data."""
+    return script.replace(b"\r\n", b"\n") if is_saved_with_crlf(script) else script
+
+
+def protect_crlf(sql: bytes) -> bytes:
+    """Make the client pass CRLF on. Without --binary-mode, it removes one carriage return from each line end."""
+    return sql.replace(b"\r\n", b"\r\r\n")
+
+
+def for_client(script: bytes) -> bytes:
+    r"""Prepare a script for ``mariadb --comments``, so that the server receives each statement as it is written.
+
+    The comments between the statements are removed. With that option, the client would send a line of hyphens to the
+    server, and would not recognize DELIMITER or USE after a block comment.
+
+    Example:
+        >>> for_client(b"/* a */\nDELIMITER //\nDO /* b */ 1// ----\n")
+        b'\nDELIMITER //\nDO /* b */ 1//\n\n'
+    """
+    script = with_original_line_ends(script) + b"\n"
+    parts = []
+    position = 0
+    delimiter = b";"
+    session = _Session()
+    while position < len(script) and (leading := _LEADING_COMMENTS.match(script, position)):
+        parts.append(b"\n" * leading[0].count(b"\n"))
+        start = leading.end()
+        if command := _DELIMITER.match(script, start):
+            delimiter = command[1]
+        if command := command or _USE_LINE.match(script, start) or _OTHER_COMMAND_LINE.match(script, start):
+            parts.append(command[0])
+            position = command.end()
+            continue
+        terminators = re.escape(delimiter) + rb"|\\[gG]"
+        terminator = _search(script, start, terminators, session.quoted(session.charset))
+        end, position = terminator.span() if terminator else (len(script), len(script))
+        session.follow(Statement(script[start:end], quoted=session.quoted()))
+        parts.append(protect_crlf(script[start:position]))
+    return b"".join(parts)
 
 
 def _whole_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:
@@ -181,12 +243,18 @@ def _find(buffer: bytes, start: int, delimiter: bytes, quoted: str) -> int:
         end = _INSERT_END.search(buffer, semicolon)
         if end and _is_one_insert(buffer[start : end.start()]):
             return end.start()
+    token = _search(buffer, start, re.escape(delimiter), quoted)
+    return token.start() if token else -1
+
+
+def _search(buffer: bytes, start: int, pattern: bytes, quoted: str) -> re.Match[bytes] | None:
+    """Find a pattern outside quotes and comments, up to a quote or a comment that is not closed."""
     skipped = f"{quoted}|{COMMENT}".encode()
-    tokens = re.compile(rb"(%s)|%s|(['\"`]|/\*(?!M?!))" % (re.escape(delimiter), skipped), re.S)
+    tokens = re.compile(rb"(%s)|%s|(['\"`]|/\*(?!M?!))" % (pattern, skipped), re.S)
     for token in tokens.finditer(buffer, start):
         if token.lastindex:
-            return token.start() if token[1] else -1
-    return -1
+            return token if token[1] else None
+    return None
 
 
 def _is_one_insert(text: bytes) -> bool:

@@ -21,6 +21,10 @@ STORED_OBJECT = (
     r"(?:SQL\s+SECURITY\s+\w+\s+|AGGREGATE\s+)?(?P<kind>VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|PACKAGE(?:\s+BODY)?)\b"
 )
 IF_EXISTS = "(?:IF (?:NOT )?EXISTS )?"
+DATABASE_STATEMENT = (
+    rf"(?P<verb>CREATE|ALTER|DROP) (?:OR REPLACE )?(?:DATABASE|SCHEMA) {IF_EXISTS}"
+    rf"(?P<name>(?!(?:DEFAULT|CHARACTER|CHARSET|COLLATE|COMMENT)\b){NAME})?(?P<options>.*)"
+)
 
 
 @dataclass(frozen=True)
@@ -132,6 +136,15 @@ def variable_name(text: str) -> str:
 def quote(*names: str) -> str:
     """Quote a name, or a database and a table."""
     return ".".join("`" + name.replace("`", "``") + "`" for name in names)
+
+
+def use_statements(database: str) -> list[bytes]:
+    """Build the statements that change the default database. Its name is UTF-8, whatever the session's character set is."""
+    return [
+        b"SET @swarmbook_charset = @@character_set_client, character_set_client = utf8mb4",
+        f"USE {quote(database)}".encode(),
+        b"SET character_set_client = @swarmbook_charset",
+    ]
 
 
 def names_in(text: str) -> list[str]:

@@ -1,7 +1,7 @@
 """Run a schema change on empty tables in a temporary server, to learn what each statement does."""
 
 import contextlib
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from swarmbook.agent.system_databases import SYSTEM_DATABASES
@@ -9,7 +9,6 @@ from swarmbook.components.sql.definitions import plain_indexes, table_lines
 from swarmbook.components.sql.dependencies import (
     Catalog,
     child_tables_by_parent,
-    named_definitions,
     triggers_of,
     with_cascades,
 )
@@ -25,12 +24,20 @@ from swarmbook.components.sql.table_change import (
     table_layout,
 )
 from swarmbook.components.sql.target import Target
+from swarmbook.components.sql.transactions import previous_result_in
 from swarmbook.phases.alter.copy import obstacle_to_renaming_keys
 from swarmbook.phases.alter.index import ONLINE_OPTIONS
 from swarmbook.phases.alter.progress import PendingWork
 from swarmbook.phases.alter.safety import losses, obstacle_to_copy
-from swarmbook.phases.alter.script import ScriptStatement, errors_without_values, fingerprint, refusal_error
-from swarmbook.phases.alter.session import replay_preceding, run_session_statement, start_session
+from swarmbook.phases.alter.script import (
+    ScriptStatement,
+    by_transaction,
+    definitions_named_by,
+    errors_without_values,
+    fingerprint,
+    refusal_error,
+)
+from swarmbook.phases.alter.session import replay, run_session_statement, start_session
 from swarmbook.phases.alter.sizes import (
     involved_size,
     looked_up_size,
@@ -43,9 +50,7 @@ _INSTANT_OPTIONS = "ALGORITHM=INSTANT"
 #: The options that are tried for a table change, fastest first.
 _FAST_OPTIONS = (_INSTANT_OPTIONS, ONLINE_OPTIONS, "ALGORITHM=NOCOPY")
 #: The statements that never read rows. DROP INDEX is a table change.
-_METADATA_ONLY = r"DROP (?!INDEX)|RENAME |TRUNCATE |(CREATE (OR REPLACE )?|ALTER )SEQUENCE"
-#: These values describe a session's previous statement, which is often swarmbook's entry in the journal.
-_PREVIOUS_RESULT = r"\b(ROW_COUNT|FOUND_ROWS)\s*\(|@@(\w+\.)?(warning|error)_count\b"
+_METADATA_ONLY = r"DROP (?!INDEX)|RENAME |TRUNCATE |(CREATE (OR REPLACE )?|ALTER )SEQUENCE|ALTER DATABASE"
 _USER_VARIABLE = r"(?<!@)@(?!@)"
 #: The errors of CALL that do not depend on rows: invalid syntax, an unknown procedure, and wrong arguments.
 _INVALID_CALL = (1064, 1305, 1318)
@@ -205,6 +210,8 @@ def _analyze_other(scratch: Scratch, item: ScriptStatement) -> Analysis:
     scratch.admin.rows("DELETE FROM mysql.table_stats")
     if statement.changes_rows:
         scratch.prepare(statement)
+    elif item.altered_database:
+        scratch.alter_database(statement)
     else:
         scratch.run(statement.data)
     if statement.match("ANALYZE "):
@@ -267,12 +274,12 @@ def _analyze(
     Args:
         diverged: The tables that earlier statements change so much that the cluster's estimates do not apply.
     """
-    before = named_definitions(scratch.admin, [item.statement.text])
+    before = definitions_named_by(scratch.admin, [item])
     size = involved_size(scratch.admin, item, lambda table: sizes.get(table, 0))
     trigger_tables = _trigger_tables(scratch)
     files = tablespace_ids(scratch.admin, item.change.table) if item.change else {}
     analysis = _analyze_table_change(scratch, item, item.change) if item.change else _analyze_other(scratch, item)
-    after = named_definitions(scratch.admin, [item.statement.text])
+    after = definitions_named_by(scratch.admin, [item])
     trigger_tables |= _trigger_tables(scratch)
     redefined = {trigger_tables.get(other, other) for other in _redefined(before, after)}
     changed = frozenset(redefined | _accessed_tables(scratch))
@@ -320,13 +327,29 @@ def _analyze_unknown_effect(scratch: Scratch, item: ScriptStatement, size: int) 
 
 
 def _require_own_result(number: int, statement: Statement) -> None:
-    if not statement.stored_object and (found := statement.search(_PREVIOUS_RESULT)):
-        raise refusal_error(f"statement {number}", f"{found[0].rstrip('( ')} is supported only in a stored program")
+    if name := previous_result_in(statement):
+        raise refusal_error(f"statement {number}", f"{name} is supported only in a stored program")
 
 
-def _try_preceding(scratch: Scratch, item: ScriptStatement) -> None:
-    for number, statement in item.preceding.items():
-        _require_own_result(number, statement)
+def _require_whole_transactions(items: Iterable[ScriptStatement]) -> None:
+    for transaction in by_transaction(items):
+        if not transaction[-1].commits:
+            raise refusal_error(
+                f"statement {transaction[0].number}",
+                "its transaction is never committed, so its changes would be lost",
+                "add COMMIT at the end, and repeat the command",
+            )
+        for item in transaction:
+            if item.has_unknown_effect and len(transaction) > 1:
+                raise refusal_error(
+                    f"statement {item.number}",
+                    "CALL or EXECUTE may commit, so it cannot share a transaction with another change",
+                    "add COMMIT before and after it, or move the transaction into a procedure; then repeat the command",
+                )
+
+
+def _try_session_statements(scratch: Scratch, statements: Mapping[int, Statement]) -> None:
+    for number, statement in statements.items():
         try:
             run_session_statement(scratch.run, statement)
         except SqlFailed as error:
@@ -340,7 +363,8 @@ def _try_preceding(scratch: Scratch, item: ScriptStatement) -> None:
 def _require_supported(scratch: Scratch, item: ScriptStatement) -> None:
     where = f"statement {item.number}"
     statement = item.statement
-    _require_own_result(item.number, statement)
+    for number, other in {**item.preceding, item.number: statement, **item.following}.items():
+        _require_own_result(number, other)
     ((engine, charset),) = scratch.limited.rows("SELECT @@default_storage_engine, @@character_set_client")
     if engine != "InnoDB":
         raise refusal_error(where, f"the session's default engine is {engine}, which Galera does not replicate")
@@ -350,6 +374,7 @@ def _require_supported(scratch: Scratch, item: ScriptStatement) -> None:
 
 def analyze(target: Target, state: PendingWork) -> list[Analysis]:
     """Analyze the pending statements in order, or raise UsageError for the first invalid one. Nothing is changed."""
+    _require_whole_transactions(state.items)
     sizes = {item: table_size(target.server, item) for item in state.definitions if item.kind == "TABLE"}
     diverged: set[SchemaObject] = set()
     analyses = []
@@ -362,10 +387,10 @@ def analyze(target: Target, state: PendingWork) -> list[Analysis]:
             copy.restore_foreign_key_names(scratch.admin)
         start_session(scratch.run, target.book.params)
         for item in state.applied:
-            replay_preceding(scratch.run, item)
+            replay(scratch.run, {**item.preceding, **item.following})
         is_provisional = False
         for item in state.items:
-            _try_preceding(scratch, item)
+            _try_session_statements(scratch, item.preceding)
             _require_supported(scratch, item)
             try:
                 if item.has_unknown_effect:
@@ -377,6 +402,7 @@ def analyze(target: Target, state: PendingWork) -> list[Analysis]:
             except SqlFailed as error:
                 note = "; if it needs the effect of CALL or EXECUTE, split the file there" if is_provisional else ""
                 raise refusal_error(f"statement {item.number}", f"{error.seen}{note}") from None
+            _try_session_statements(scratch, {**item.following, **item.unused})
             if state.journal.get(item.id, {}).get("needs_rebuild"):
                 analysis = analysis.as_rebuild()
             analyses.append(replace(analysis, is_provisional=is_provisional))

@@ -175,16 +175,20 @@ def _require_same_result_on_members(target: Target, analysis: Analysis, table: S
         raise _stopped_error(table, reason, Code.ALTER_REFUSED)
 
 
+def _run_in_session(target: Target, session: Server, analysis: Analysis) -> None:
+    with doing(target.node, f"statement {analysis.item.number}"):
+        analysis.item.run(session, analysis.options)
+
+
 def _run_directly(target: Target, session: Server, analysis: Analysis, entry: dict[str, Any]) -> None:
     item = analysis.item
     if item.change:
         _require_same_result_on_members(target, analysis, item.change.table)
     target.write_journal_entry(item.id, **entry)
-    if item.statement.changes_rows:
+    if item.statement.changes_rows or item.in_transaction:
         # Use one transaction, so that a row change and its journal entry commit together.
         session.rows("START TRANSACTION")
-    with doing(target.node, f"statement {item.number}"):
-        item.run(session, analysis.options)
+    _run_in_session(target, session, analysis)
 
 
 def _run_by_method(target: Target, session: Server, analysis: Analysis, method: str, entry: dict[str, Any]) -> None:
@@ -202,12 +206,16 @@ def _run_by_method(target: Target, session: Server, analysis: Analysis, method: 
         _run_directly(target, session, analysis, entry)
 
 
-def run_statement(target: Target, session: Server, analysis: Analysis, method: str, replacement: int) -> None:
-    """Run a statement. After an interruption, its entry in the journal tells the next run what is left.
+def run_statement(
+    target: Target, session: Server, analysis: Analysis, method: str, replacement: int, *, continues_transaction: bool
+) -> None:
+    """Run a statement without committing it. After an interruption, its entry in the journal tells the next run what is left.
 
     Args:
         session: The script's session on the writer.
         replacement: The number of the journal's latest replacement of tables.
+        continues_transaction: The previous statement is uncommitted. After a failure, the journal then shows only that
+            the transaction's first statement has started.
 
     Raises:
         MethodRejected: The statement needs a new plan, and the journal has recorded that for later runs.
@@ -226,7 +234,10 @@ def run_statement(target: Target, session: Server, analysis: Analysis, method: s
         "done": False,
     }
     try:
-        _run_by_method(target, session, analysis, method, entry)
+        if continues_transaction:
+            _run_in_session(target, session, analysis)
+        else:
+            _run_by_method(target, session, analysis, method, entry)
     except SqlFailed as error:
         if error.number not in _UNSUPPORTED_ALGORITHM or not (analysis.options or method == ONLINE_INDEX):
             raise
@@ -242,4 +253,3 @@ def run_statement(target: Target, session: Server, analysis: Analysis, method: s
     entry["done"] = True
     entry |= session_fields(session)
     replace(target, server=session).write_journal_entry(item.id, **entry)
-    session.rows("COMMIT")

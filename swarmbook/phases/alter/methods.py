@@ -32,7 +32,15 @@ def round_up(value: float) -> int:
     return next(step for step in steps if step >= value)
 
 
-def _choose(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> Choice:
+def _direct_seconds(analysis: Analysis, trial: Trial | None) -> float:
+    if not analysis.reads_rows:
+        return 0
+    if trial:
+        return trial.expected_seconds(analysis.item.id, analysis.size)
+    return analysis.touched_size / _REBUILD_BYTES_PER_S
+
+
+def _choose(analysis: Analysis, seconds: float, max_pause_s: int) -> Choice:
     no_copy = f"cannot run on a copy, because {analysis.obstacle}"
     # In a copy, only the writer computes the values.
     if analysis.volatile_columns and not analysis.obstacle:
@@ -42,9 +50,6 @@ def _choose(analysis: Analysis, trial: Trial | None, max_pause_s: int) -> Choice
         return Choice(COPY, refusal=f"it would give {columns} different values on each member, and {no_copy}")
     if not analysis.reads_rows:
         return Choice(INSTANT)
-    seconds = analysis.touched_size / _REBUILD_BYTES_PER_S
-    if trial:
-        seconds = trial.expected_seconds(analysis.item.id, analysis.size)
     pause_s = max(round_up(seconds), analysis.min_pause_s)
     if pause_s <= max_pause_s:
         return Choice(DIRECT, pause_s)
@@ -61,7 +66,14 @@ def choose_methods(analyses: Sequence[Analysis], trial: Trial | None, max_pause_
     Raises:
         UsageError: Some statements have no safe method. The error names all of them.
     """
-    choices = [_choose(analysis, trial, max_pause_s) for analysis in analyses]
+    choices = []
+    seconds = 0.0
+    for analysis in analyses:
+        # The other members apply a whole transaction at once.
+        seconds += _direct_seconds(analysis, trial)
+        choices.append(_choose(analysis, seconds, max_pause_s))
+        if analysis.item.commits:
+            seconds = 0.0
     refused = {
         f"statement {analysis.item.number}": choice for analysis, choice in zip(analyses, choices) if choice.refusal
     }

@@ -64,6 +64,7 @@ def identity_fields(book: Book, item: ScriptStatement) -> dict[str, str]:
         "path": _external_path(book),
         "folder": script_file(book).parent.name,
         "released_id": item.released_id,
+        "content_id": item.content_id if book.params.alter_file else "",
         "previous_id": item.previous_id,
     }
 
@@ -176,12 +177,31 @@ def _count_applied(
     return count
 
 
+def _applied_from_another_path(
+    book: Book, journal: Mapping[str, Any], items: list[ScriptStatement]
+) -> list[ScriptStatement]:
+    """Return the first statements of a file, if they are all that another file has applied, or are the whole file."""
+    if not book.params.alter_file:
+        return []
+    own = {item.id for item in items}
+    done = {id: entry for id, entry in journal.items() if entry.get("done") and id not in own}
+    continued = {entry.get("previous_id") for entry in done.values()}
+    # The entries of releases up to 0.6.0 identify the statements only together with the file's name.
+    keys = {id: entry.get("content_id", entry.get("released_id")) for id, entry in done.items()}
+    last_keys = {key for id, key in keys.items() if id not in continued}
+    for count in range(len(items), 0, -1):
+        item = items[count - 1]
+        if not {item.content_id, item.released_id}.isdisjoint(keys.values() if count == len(items) else last_keys):
+            return items[:count]
+    return []
+
+
 def _needed_definitions(
     target: Target, applied: list[ScriptStatement], remaining: list[ScriptStatement]
 ) -> dict[SchemaObject, Definition]:
-    texts = [statement.text for item in remaining for statement in item.statements]
+    texts = [statement.text for item in remaining for statement in (*item.statements, *item.unused.values())]
     if remaining:
-        texts += [statement.text for item in applied for statement in item.preceding.values()]
+        texts += [statement.text for item in applied for statement in {**item.preceding, **item.following}.values()]
     # CALL and EXECUTE can use objects that the script does not name.
     databases = {item.database for item in remaining if item.has_unknown_effect}
     texts += [other.quoted for other in objects_of(target.server, databases)]
@@ -196,6 +216,14 @@ def pending_work(target: Target, *, again: bool = False) -> PendingWork:
     builds = {id: IndexBuild.from_entry(entry) for id, entry in journal.items() if entry.get("indexes")}
     builds = {id: build for id, build in builds.items() if build.has_started(target)}
     count = 0 if again else _count_applied(target, items, journal, builds)
+    copied = [] if count else _applied_from_another_path(target.book, journal, items)
+    if copied and not again:
+        extent = "the same statements" if copied == items else f"the same statements up to number {copied[-1].number}"
+        raise refusal_error(
+            target.book.params.alter_file,
+            f"a file with another path has already applied {extent}",
+            "to run them a second time, add --again; to continue the earlier file, give it its earlier path",
+        )
     similar = _similar_entries(target.book, journal)
     recorded = [item.id for item in items if item.id in journal or item.released_id in similar]
     definitions = _needed_definitions(target, items[:count], items[count:])
@@ -208,7 +236,7 @@ def pending_work(target: Target, *, again: bool = False) -> PendingWork:
         entries=_entries(target.book, journal, items[:count]),
         items=items[count:],
         skipped=skipped,
-        repeated=frozenset(recorded if again else ()),
+        repeated=frozenset([*recorded, *(item.id for item in copied)] if again else ()),
         outdated=frozenset(() if count else recorded),
         definitions=definitions,
         unfinished_copies=copies,

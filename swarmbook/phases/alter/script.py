@@ -4,25 +4,36 @@ import contextlib
 import hashlib
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from swarmbook.agent.system_databases import is_user_database
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.sql_text import without_row_values
 from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import named_definitions
+from swarmbook.components.sql.replacements import whole_database
 from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera, with_standalone_ids
 from swarmbook.components.sql.schema import Definition, SchemaObject
 from swarmbook.components.sql.sections import up_section
 from swarmbook.components.sql.server import Server, SqlFailed, redact_row_values
-from swarmbook.components.sql.skipped import TRANSACTION_CONTROL, Skipped
-from swarmbook.components.sql.splitting import UnclearScript, UnterminatedStatement, split
-from swarmbook.components.sql.statements import NAME, Statement, assignments, names_in, substitute
+from swarmbook.components.sql.skipped import Skipped
+from swarmbook.components.sql.splitting import UnclearScript, UnterminatedStatement, split, with_original_line_ends
+from swarmbook.components.sql.statements import (
+    DATABASE_STATEMENT,
+    NAME,
+    Statement,
+    assignments,
+    names_in,
+    quote,
+    substitute,
+)
 from swarmbook.components.sql.stock_server import find_stock_problem
 from swarmbook.components.sql.table_change import TableChange, table_change
 from swarmbook.components.sql.target import Target
+from swarmbook.components.sql.transactions import Transactions, begins_or_commits
 from swarmbook.params import Params
 
 _MAX_BYTES = 1 << 20
@@ -59,6 +70,9 @@ _DDL = (
     r"(CREATE (OR REPLACE )?|ALTER (ONLINE |IGNORE )*|DROP |RENAME |OPTIMIZE |ANALYZE )"
     r"(TABLES?|SEQUENCE|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT|((UNIQUE|FULLTEXT|SPATIAL) )?INDEX)\b|TRUNCATE "
 )
+_ALTER_DATABASE = r"ALTER (DATABASE|SCHEMA)\b"
+_DATABASE_QUERY = """SELECT CONCAT(DEFAULT_COLLATION_NAME, ' ', SCHEMA_COMMENT) FROM information_schema.SCHEMATA
+WHERE SCHEMA_NAME = %s"""
 
 
 @dataclass(frozen=True)
@@ -68,20 +82,30 @@ class ScriptStatement:
     Args:
         id: Its ID in the journal, which also depends on the file's path and the earlier statements.
         released_id: Its ID in the journal of release 0.3.0, which ignores the file's folder.
+        content_id: Like ``id``, but independent of the file's path.
         previous_id: The ID of the statement before it; empty for the first.
         database: Its default database.
         preceding: The statements since the previous one that change only the session, such as SET, by their number.
         change: Its parts, if it is ALTER TABLE, CREATE INDEX or DROP INDEX.
+        in_transaction: It runs in a transaction of the script.
+        commits: The script commits it before the next change, and before the end.
+        following: The session statements between it and the end of its transaction, by their number.
+        unused: The session statements after the script's last change, by their number. They are tried, but never run.
     """
 
     number: int
     id: str
     released_id: str
+    content_id: str
     previous_id: str
     statement: Statement
     database: str
     preceding: Mapping[int, Statement]
     change: TableChange | None
+    in_transaction: bool = False
+    commits: bool = True
+    following: Mapping[int, Statement] = field(default_factory=dict)
+    unused: Mapping[int, Statement] = field(default_factory=dict)
 
     @property
     def has_unknown_effect(self) -> bool:
@@ -90,8 +114,13 @@ class ScriptStatement:
 
     @property
     def statements(self) -> list[Statement]:
-        """The preceding session statements, and then the statement itself."""
-        return [*self.preceding.values(), self.statement]
+        """The statement and its session statements, in order."""
+        return [*self.preceding.values(), self.statement, *self.following.values()]
+
+    @property
+    def altered_database(self) -> str:
+        """The database of an ALTER DATABASE; empty for another statement."""
+        return names_in(self.statement.code)[2] if self.statement.match(_ALTER_DATABASE) else ""
 
     def run(self, session: Server, options: str = "") -> None:
         """Run the statement. With an ALGORITHM option, it fails instead of falling back to a slower algorithm."""
@@ -165,15 +194,10 @@ def _statements(book: Book, skipped: Skipped) -> list[Statement]:
                 params.alter_file, "the file exceeds 1 MiB", "to load a dump: swarmbook migrate PARAMS --dump FILE"
             )
         text = data.decode("utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig")
-        # The last statement needs no delimiter.
-        delimiters = [";", *re.findall(r"(?im)^DELIMITER +(\S+)", text)]
-        script = text.replace("\r\n", "\n") + "\n" + delimiters[-1]
-        return list(up_section(split([script.encode()]), skipped))
+        script = with_original_line_ends(text.encode())
+        return list(up_section(split([script], needs_last_delimiter=False), skipped))
     except (OSError, UnicodeError) as error:
         raise refusal_error(params.alter_file, str(error), "name a readable file in UTF-8") from None
-    except UnclearScript as error:
-        advice = f"{error.remedy}; then repeat the command"
-        raise refusal_error(params.alter_file or "alter_sql", str(error), advice) from None
     except UnterminatedStatement:
         raise refusal_error(params.alter_file or "alter_sql", "a quote or a comment is not closed") from None
 
@@ -194,13 +218,46 @@ def _require_allowed_settings(number: int, statement: Statement) -> None:
             raise refusal_error(f"statement {number}", f"SET {variable} is not supported here; see docs/alter.md")
 
 
+def _with_database_name(target: Target, number: int, statement: Statement, database: str) -> Statement:
+    """Name the database of an ALTER DATABASE, which may rely on the default database."""
+    parts = statement.match(DATABASE_STATEMENT)
+    if not parts:
+        return statement
+    name = target.stored_name(names_in(parts["name"])[0] if parts["name"] else database)
+    if not is_user_database(name):
+        raise refusal_error(f"statement {number}", f"it changes the system database {name}")
+    return statement.with_text(f"ALTER DATABASE {quote(name)} {parts['options'].strip()}")
+
+
+def _is_change(statement: Statement) -> bool:
+    is_definition = statement.match(f"{_DDL}|{_ALTER_DATABASE}") or statement.stored_object
+    return bool(is_definition or statement.changes_rows or statement.match(_UNKNOWN_EFFECT))
+
+
+def _hashed_parts(statement: Statement) -> tuple[str, bytes]:
+    """Return a statement's code, and the rest of a long INSERT. Its line ends must not affect its ID."""
+    data = statement.data.replace(b"\r\n", b"\n")
+    rest = data[500:].strip() if data.startswith(b"INSERT") else b""
+    return Statement.of(replace(statement, data=data).code).data.decode(errors="replace"), rest
+
+
 def read_script(target: Target) -> tuple[list[ScriptStatement], Skipped]:
     """Read the statements that the parameters give. Return those that run, and those that do not."""
     skipped = Skipped()
+    try:
+        return _script_statements(target, skipped), skipped
+    except UnclearScript as error:
+        advice = f"{error.remedy}; then repeat the command"
+        raise refusal_error(target.book.params.alter_file or "alter_sql", str(error), advice) from None
+
+
+def _script_statements(target: Target, skipped: Skipped) -> list[ScriptStatement]:
     params = target.book.params
     database = default_database(params)
     digest = hashlib.sha256(f"{database} {_script_name(target.book)}".encode())
     released_digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
+    content_digest = hashlib.sha256(f"{database} ".encode())
+    transactions = Transactions()
     preceding: dict[int, Statement] = {}
     items: list[ScriptStatement] = []
     statements = _statements(target.book, skipped)
@@ -208,11 +265,15 @@ def read_script(target: Target) -> tuple[list[ScriptStatement], Skipped]:
         index, reason = problem
         raise refusal_error(f"statement {index + 1}", reason)
     for number, statement in enumerate(statements, 1):
-        # The code of an INSERT includes only its beginning.
-        rest = statement.data[500:].strip() if statement.data.startswith(b"INSERT") else b""
-        code = Statement.of(statement.code).data.decode(errors="replace")
-        digest.update(substitute(r"\s+", " ", code).encode() + rest)
+        code, rest = _hashed_parts(statement)
+        normalized = substitute(r"\s+", " ", code).encode() + rest
+        digest.update(normalized)
+        content_digest.update(normalized)
         released_digest.update(" ".join(code.split()).encode() + rest)
+        was_uncommitted = transactions.has_changes
+        if transactions.follow(statement) and was_uncommitted:
+            items[-1] = replace(items[-1], commits=True, following=preceding)
+            preceding = {}
         if use := statement.match(rf"USE ({NAME})$"):
             (database,) = names_in(use[1])
             preceding[number] = statement
@@ -221,32 +282,45 @@ def read_script(target: Target) -> tuple[list[ScriptStatement], Skipped]:
             preceding[number] = statement
         elif statement.match(r"ALTER (PROCEDURE|FUNCTION)\b"):
             raise refusal_error(f"statement {number}", "Galera does not replicate it; use CREATE OR REPLACE")
-        elif statement.match(f"{_DDL}|{_UNKNOWN_EFFECT}") or statement.changes_rows or statement.stored_object:
-            adapted = rewrite_for_galera(statement, database, target.definer)
+        elif _is_change(statement):
+            named = _with_database_name(target, number, statement, database)
+            adapted = rewrite_for_galera(named, database, target.definer)
             items.append(
                 ScriptStatement(
                     number=number,
                     id=f"alter {digest.hexdigest()}",
                     released_id=f"alter {released_digest.hexdigest()}",
+                    content_id=content_digest.hexdigest(),
                     previous_id=items[-1].id if items else "",
                     statement=adapted,
                     database=database,
                     preceding=preceding,
                     change=_table_change(target, adapted, database),
+                    in_transaction=transactions.has_changes,
+                    commits=not transactions.has_changes,
                 )
             )
             preceding = {}
-        elif statement.match("(BEGIN|START TRANSACTION|COMMIT)$"):
-            # Each statement is committed separately.
-            skipped.add(TRANSACTION_CONTROL, statement)
-        else:
+        elif not begins_or_commits(statement):
             opening = " ".join(statement.code.split()[:2])[:40]
             raise refusal_error(f"statement {number}", f"{opening} is not supported here; see docs/alter.md")
     if not items:
         raise refusal_error(params.alter_file or "alter_sql", "there is no statement")
     for statement in preceding.values():
         skipped.add("session statements after the last change", statement)
-    return items, skipped
+    return [*items[:-1], replace(items[-1], unused=preceding)]
+
+
+def by_transaction(items: Iterable[ScriptStatement]) -> Iterator[list[ScriptStatement]]:
+    """Group the statements that commit together."""
+    transaction = []
+    for item in items:
+        transaction.append(item)
+        if item.commits:
+            yield transaction
+            transaction = []
+    if transaction:
+        yield transaction
 
 
 def fingerprint(definitions: Mapping[SchemaObject, Definition]) -> str:
@@ -256,6 +330,14 @@ def fingerprint(definitions: Mapping[SchemaObject, Definition]) -> str:
     return hashlib.sha256(stable.encode(errors="surrogateescape")).hexdigest()
 
 
-def current_fingerprint(server: Server, items: Iterable[ScriptStatement]) -> str:
+def definitions_named_by(server: Server, items: Sequence[ScriptStatement]) -> dict[SchemaObject, Definition]:
+    """Read the definitions of the objects that some statements name, and of the databases that they alter."""
+    definitions = named_definitions(server, [item.statement.text for item in items])
+    for database in filter(None, (item.altered_database for item in items)):
+        definitions[whole_database(database)] = Definition(server.value(_DATABASE_QUERY, database) or "")
+    return definitions
+
+
+def current_fingerprint(server: Server, items: Sequence[ScriptStatement]) -> str:
     """Hash the definitions of the objects that some statements name."""
-    return fingerprint(named_definitions(server, [item.statement.text for item in items]))
+    return fingerprint(definitions_named_by(server, items))

@@ -50,9 +50,27 @@ def run_session_statement(run: Callable[[bytes], object], statement: Statement) 
             run(b"COMMIT")
 
 
-def replay_preceding(run: Callable[[bytes], object], item: ScriptStatement) -> None:
-    """Repeat the session statements before an applied statement. They may name objects that no longer exist."""
-    for statement in item.preceding.values():
+def run_session_statements(session: Server, statements: Mapping[int, Statement], *, in_transaction: bool) -> None:
+    """Run session statements, given by their number.
+
+    Args:
+        in_transaction: They must not end the open transaction. The temporary server has shown that they do not write.
+    """
+    for number, statement in statements.items():
+        try:
+            if in_transaction:
+                with errors_without_values():
+                    session.run(statement.data)
+            else:
+                run_session_statement(session.run, statement)
+        except SqlFailed as error:
+            error.seen = f"statement {number}, which belongs to it, failed: {error.seen}"
+            raise
+
+
+def replay(run: Callable[[bytes], object], statements: Mapping[int, Statement]) -> None:
+    """Repeat the session statements of an applied statement. They may name objects that no longer exist."""
+    for statement in statements.values():
         with contextlib.suppress(SqlFailed):
             run_session_statement(run, statement)
 
@@ -83,11 +101,12 @@ def rebuild_session(
     start_session(session.run, params)
     matches = True
     for item in applied:
-        replay_preceding(session.run, item)
+        replay(session.run, item.preceding)
         entry = entries[item.id]
         if "variables" in entry:
             session.rows("SET last_insert_id = %s", entry["last_insert_id"])
             matches = matches and entry["variables"] == _variables_digest(session)
+        replay(session.run, item.following)
     return matches
 
 
@@ -112,7 +131,7 @@ def resume_session(
     matches = rebuild_session(session, params, applied, entries)
     if not applied:
         return
-    number = applied[-1].number + 1
+    number = max([applied[-1].number, *applied[-1].following]) + 1
     if not matches:
         raise continuation_error(number, "the earlier statements left variables whose values cannot be reproduced")
     statements = [statement for item in remaining for statement in item.statements if not statement.stored_object]

@@ -14,7 +14,7 @@ from swarmbook.book.step import Step
 from swarmbook.components.galera.comparison import compare_contents, compare_schemas
 from swarmbook.components.sql.appliers import time_zones_restored
 from swarmbook.components.sql.replacements import latest_replacement
-from swarmbook.components.sql.server import Server, SqlFailed
+from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.target import Target, open_target
 from swarmbook.model.change import Action, Change, Word
 from swarmbook.model.checks import Check, equal
@@ -25,8 +25,8 @@ from swarmbook.phases.alter.execution import MethodRejected, finish_copy, run_st
 from swarmbook.phases.alter.index import build_indexes
 from swarmbook.phases.alter.methods import DIRECT, INSTANT, ONLINE_INDEX, Choice, choose_methods, round_up
 from swarmbook.phases.alter.progress import PendingWork, pending_work
-from swarmbook.phases.alter.script import ScriptStatement, current_fingerprint, refusal_error
-from swarmbook.phases.alter.session import resume_session, run_session_statement
+from swarmbook.phases.alter.script import ScriptStatement, by_transaction, current_fingerprint, refusal_error
+from swarmbook.phases.alter.session import resume_session, run_session_statements
 from swarmbook.phases.alter.trial import Trial, load_trial
 from swarmbook.render.changes import sentence
 
@@ -85,6 +85,8 @@ def _planned_change(seen: SchemaChange, analysis: Analysis, choice: Choice) -> C
     if item.id in seen.state.repeated:
         risks.append("runs again")
     details = (f"tables of up to {round_up(analysis.size / 1e6):,} MB", basis, *risks)
+    if not item.commits:
+        details += ("commits together with the next statement",)
     if item.id == seen.state.items[-1].id and (skipped := seen.state.skipped.describe()):
         details += (f"skipped in the script: {skipped}",)
     # The plan shows only the beginning of the statement, so include the ID, which is a hash of the whole statement.
@@ -160,33 +162,58 @@ def _plan_again(target: Target, seen: SchemaChange, analysis: Analysis) -> str:
     return choice.method
 
 
-def _run_preceding(session: Server, item: ScriptStatement) -> None:
-    for number, statement in item.preceding.items():
-        try:
-            run_session_statement(session.run, statement)
-        except SqlFailed as error:
-            error.seen = f"statement {number}, which precedes it, failed: {error.seen}"
-            raise
-
-
 def _may_set_time_zone(item: ScriptStatement) -> bool:
-    return item.has_unknown_effect or any("time_zone" in other.text.lower() for other in item.preceding.values())
+    settings = [*item.preceding.values(), *item.following.values()]
+    return item.has_unknown_effect or any("time_zone" in setting.text.lower() for setting in settings)
 
 
-def _run_or_plan_again(target: Target, session: Server, seen: SchemaChange, analysis: Analysis, method: str) -> None:
+def _run_or_plan_again(
+    target: Target, session: Server, seen: SchemaChange, analysis: Analysis, method: str, *, continues_transaction: bool
+) -> None:
+    item = analysis.item
     replacement = latest_replacement(seen.state.journal)
+    run_session_statements(session, item.preceding, in_transaction=continues_transaction)
     try:
-        run_statement(target, session, analysis, method, replacement)
+        run_statement(target, session, analysis, method, replacement, continues_transaction=continues_transaction)
     except MethodRejected:
         rebuild = analysis.as_rebuild()
-        run_statement(target, session, rebuild, _plan_again(target, seen, rebuild), replacement)
+        method = _plan_again(target, seen, rebuild)
+        run_statement(target, session, rebuild, method, replacement, continues_transaction=False)
+    run_session_statements(session, item.following, in_transaction=True)
+    if item.commits:
+        session.rows("COMMIT")
 
 
-def _advice_after_failure(params: Params, item: ScriptStatement) -> str:
+def _run_remaining(target: Target, session: Server, seen: SchemaChange, methods: dict[str, str]) -> None:
+    analyses = {analysis.item.id: analysis for analysis in seen.analyses}
+    applied_count = len(seen.state.applied)
+    for transaction in by_transaction(seen.state.items):
+        first = transaction[0]
+        for item in transaction:
+            try:
+                _run_or_plan_again(
+                    target, session, seen, analyses[item.id], methods[item.id], continues_transaction=item is not first
+                )
+            except WorldError as error:
+                # The server rolls the transaction back when the session ends.
+                raise WorldError(
+                    f"statement {item.number} did not finish; earlier statements applied: {applied_count}",
+                    where=target.node,
+                    seen=error.seen,
+                    next=_advice_after_failure(target.book.params, item, first),
+                    code=error.code,
+                ) from None
+        applied_count += len(transaction)
+
+
+def _advice_after_failure(params: Params, item: ScriptStatement, first_uncommitted: ScriptStatement) -> str:
     if item.has_unknown_effect:
         return "fix the cause, check what this statement has already done, and put the remaining work in a new file"
     command = "the command without --again" if params.alter_again else "the command"
-    return f"fix the cause, and repeat {command}, which cleans up and continues with this statement"
+    start = (
+        "this statement" if item is first_uncommitted else f"its transaction, at statement {first_uncommitted.number}"
+    )
+    return f"fix the cause, and repeat {command}, which cleans up and continues with {start}"
 
 
 def _outcome(seen: SchemaChange, item: ScriptStatement) -> str:
@@ -272,18 +299,7 @@ class ChangeSchema(Step[SchemaChange | None, Params]):
             _finish_interrupted_work(target, seen.state)
             for id in seen.state.outdated:
                 target.delete_journal_entry(id)
-            for count, analysis in enumerate(seen.analyses, len(seen.state.applied)):
-                try:
-                    _run_preceding(session, analysis.item)
-                    _run_or_plan_again(target, session, seen, analysis, methods[analysis.item.id])
-                except WorldError as error:
-                    raise WorldError(
-                        f"statement {analysis.item.number} did not finish; earlier statements applied: {count}",
-                        where=target.node,
-                        seen=error.seen,
-                        next=_advice_after_failure(wanted, analysis.item),
-                        code=error.code,
-                    ) from None
+            _run_remaining(target, session, seen, methods)
             comparison = _compare_members(target)
             return SchemaChange(pending_work(target), ran=frozenset(methods), comparison=comparison)
 

@@ -27,7 +27,7 @@ from swarmbook.model.checks import Check, CheckTable
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.phases.alter.progress import PendingWork, pending_work
 from swarmbook.phases.alter.script import current_fingerprint, fingerprint, refusal_error
-from swarmbook.phases.alter.session import rebuild_session, run_session_statement
+from swarmbook.phases.alter.session import rebuild_session, run_session_statements
 from swarmbook.phases.alter.sizes import involved_size, table_size
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, line
@@ -117,12 +117,12 @@ def _measure(server: Server, session: Server, state: PendingWork, setting: str) 
     for item in state.items:
         sizes[item.id] = involved_size(server, item, partial(table_size, server))
         try:
-            for statement in item.preceding.values():
-                run_session_statement(session.run, statement)
+            run_session_statements(session, item.preceding, in_transaction=False)
             started = time.monotonic()
             with doing(server.name, f"statement {item.number}"):
                 item.run(session)
                 session.rows("COMMIT")
+            run_session_statements(session, item.following, in_transaction=False)
         except SqlFailed as error:
             return Trial(time.time(), setting, seconds, f"statement {item.number}: {error.seen}")
         seconds[item.id] = time.monotonic() - started

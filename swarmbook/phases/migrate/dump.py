@@ -17,6 +17,7 @@ from swarmbook.components.sql.skipped import AFTER_EXIT, Skipped, hides_a_statem
 from swarmbook.components.sql.splitting import DOUBLE_BYTES, UnclearScript, UnterminatedStatement, split
 from swarmbook.components.sql.statements import (
     COMMENT,
+    DATABASE_STATEMENT,
     IF_EXISTS,
     NAME,
     TABLE,
@@ -31,7 +32,7 @@ from swarmbook.components.sql.statements import (
 )
 from swarmbook.phases.migrate.direct_sql import IMPLICIT_COMMIT, Outline
 from swarmbook.phases.migrate.dump_file import Origin, header_database, invalid_dump_error, origin_of, read_chunks
-from swarmbook.phases.migrate.load import EXPORT_SETTINGS, NOT_ENFORCED, SERVER_COLLATION, LoadStatement
+from swarmbook.phases.migrate.load import EXPORT_COLLATIONS, NOT_ENFORCED, SERVER_COLLATION, LoadStatement
 
 #: Statements that are not run, but still end a transaction. Table locks can get the writer evicted. The other
 #: statements belong to the source's replication and accounts.
@@ -48,10 +49,6 @@ _SKIPPED_VARIABLES = re.compile(
 )
 _CHANGES_DATA = r"(INSERT|REPLACE|UPDATE|DELETE|CREATE|ALTER|DROP|RENAME|CALL)\b"
 _COMPACT_SETTINGS = "SET time_zone = '+00:00', sql_mode = 'NO_AUTO_VALUE_ON_ZERO'"
-_DATABASE_STATEMENT = (
-    rf"(?P<verb>CREATE|ALTER|DROP) (?:OR REPLACE )?(?:DATABASE|SCHEMA) {IF_EXISTS}"
-    rf"(?P<name>(?!(?:DEFAULT|CHARACTER|CHARSET|COLLATE)\b){NAME})?(?P<options>.*)"
-)
 _CHANGES_TABLE = (
     rf"(?:(?P<replaces>(?:CREATE|DROP) (?:OR REPLACE )?(?:TABLE|SEQUENCE)|DROP VIEW) {IF_EXISTS}|ALTER TABLE |TRUNCATE (?:TABLE )?"  # noqa: S608
     rf"|(?:INSERT|REPLACE) (?:IGNORE |DELAYED )*INTO |DELETE FROM )(?P<tables>{TABLE}(?:\s*,\s*{TABLE})*)"
@@ -62,11 +59,14 @@ _UTF8_WITHOUT_COLLATION = (
 )
 _NON_TRANSACTIONAL = re.compile(r"\bENGINE\W+(MyISAM|Aria|MEMORY|HEAP)\b", re.I)
 _EMOJI = re.compile("[\U00010000-\U0010ffff]")
-#: Text that a dump has at its beginning, and the matching text at its end.
-_HEADERS_AND_TRAILERS = (
-    (rb"-- (MariaDB|MySQL) dump ", rb"-- Dump completed"),
-    (rb"@OLD_CHARACTER_SET_CLIENT=", rb"=@OLD_CHARACTER_SET_CLIENT"),
-)
+#: By a dump's closing line, a pattern for the text that announces that line, and for the line itself as a group.
+_HEADERS_AND_TRAILERS = {
+    # mysqldump began to write this line within its version 10.10.
+    "-- Dump completed": rb"-- (?:MariaDB|MySQL) dump (?!\d\.|10\.(?:\d|10)\b)|(-- Dump completed)",
+    "/*!40101 SET CHARACTER_SET_CLIENT=@OLD_CHARACTER_SET_CLIENT */;": (
+        rb"@OLD_CHARACTER_SET_CLIENT=|(=@OLD_CHARACTER_SET_CLIENT)"
+    ),
+}
 EDIT_FILE = "correct the file, and repeat the command"
 
 
@@ -114,16 +114,22 @@ def _chunks(file: Path, contents: DumpContents) -> Iterator[bytes]:
     contents.digest = digest.hexdigest()
 
 
+class _MissingTrailer(ValueError):
+    """A dump lacks the closing line that its header announces. The argument is that line."""
+
+
 def _require_trailer(statements: Iterable[Statement]) -> Iterator[Statement]:
-    """Yield the statements unchanged, and raise EOFError at the end if the dump's header has no matching trailer."""
+    """Yield the statements unchanged, and raise _MissingTrailer at the end if a header has no matching trailer."""
     unclosed = dict.fromkeys(_HEADERS_AND_TRAILERS, 0)
     for statement in statements:
         if text := statement.comments.strip() + (statement.data if statement.data.startswith(b"/*!") else b""):
-            for first, last in _HEADERS_AND_TRAILERS:
-                unclosed[first, last] += len(re.findall(first, text)) - len(re.findall(last, text))
+            for trailer, pattern in _HEADERS_AND_TRAILERS.items():
+                for is_trailer in re.findall(pattern, text):
+                    unclosed[trailer] = max(unclosed[trailer] + (-1 if is_trailer else 1), 0)
         yield statement
-    if max(unclosed.values()) > 0:
-        raise EOFError
+    for trailer, count in unclosed.items():
+        if count:
+            raise _MissingTrailer(trailer)
 
 
 class _Unsupported(ValueError):
@@ -149,8 +155,7 @@ class _Selection:
     def select(self, statement: Statement) -> Statement | None:
         """Return the statement to run, or None to skip it."""
         self.dumped_database = header_database(statement.comments) or self.dumped_database
-        if not self.contents.origin.exported:
-            # The mariadb client also converts the line ends within a script's strings.
+        if self.contents.origin.has_converted_line_ends:
             statement = statement.with_text(statement.text.replace("\r\n", "\n"))
         if keywords := statement.match(_SKIPPED_WITH_COMMIT):
             self._skip(" ".join(keywords[0].upper().split()), statement)
@@ -165,7 +170,7 @@ class _Selection:
             return None
         if statement.match(r"SET\b(?! STATEMENT)"):
             return self._settings(statement)
-        if parts := statement.match(_DATABASE_STATEMENT):
+        if parts := statement.match(DATABASE_STATEMENT):
             return self._database_statement(statement, parts)
         if parts := statement.match(_CHANGES_TABLE):
             return self._table_statement(statement, parts)
@@ -336,7 +341,7 @@ def _with_traditional_collations(statement: Statement, charsets: set[str]) -> St
 
 def _session_settings(origin: Origin) -> Iterator[LoadStatement]:
     if origin.exported:
-        yield LoadStatement("", Statement.of(EXPORT_SETTINGS))
+        yield LoadStatement("", Statement.of(EXPORT_COLLATIONS))
     if origin.compact:
         yield LoadStatement("", Statement.of(_COMPACT_SETTINGS))
 
@@ -380,6 +385,10 @@ def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[Loa
     except UnterminatedStatement:
         problem = f"it ends after {contents.size:,} bytes, in the middle of a statement"
         raise invalid_dump_error(file, problem) from None
+    except _MissingTrailer as error:
+        problem = f"it is truncated after {contents.size:,} bytes, or its closing line was removed"
+        advice = f"create the dump again; or, if you know that the file is complete, end it with the line: {error}"
+        raise invalid_dump_error(file, problem, advice) from None
     except EOFError:
         raise invalid_dump_error(file, f"it is truncated after {contents.size:,} bytes") from None
     if not contents.longest_statement:

@@ -17,6 +17,7 @@ from typing import IO, Any
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.sql.sections import END_OF_FILE
+from swarmbook.components.sql.splitting import is_saved_with_crlf
 
 _OPENERS: dict[bytes, Callable[..., Any]] = {
     rb"\x1f\x8b": gzip.open,
@@ -51,11 +52,13 @@ class Origin:
         exported: A program wrote it from a database. Otherwise, it is a script.
         compact: It was dumped with --compact, which omits the session settings.
         database: The dumped database, if the header names it.
+        has_converted_line_ends: It is a script that was saved with CRLF, so CRLF in its strings stands for LF.
     """
 
     exported: bool = False
     compact: bool = False
     database: str = ""
+    has_converted_line_ends: bool = False
 
 
 def origin_of(file: Path) -> Origin:
@@ -63,8 +66,10 @@ def origin_of(file: Path) -> Origin:
     start = next(read_chunks(file, size=1 << 16), b"")
     dumped = bool(re.search(_DUMP_PROGRAM, start, re.M))
     only_rows = all(re.match(_DUMPED_ROWS, line) for line in start.split(b"\n")[:-1] or [start])
+    exported = dumped or only_rows or bool(re.search(_OTHER_EXPORT, start, re.M))
     return Origin(
-        exported=dumped or only_rows or bool(re.search(_OTHER_EXPORT, start, re.M)),
+        exported=exported,
+        has_converted_line_ends=not exported and is_saved_with_crlf(start.replace(f"\n{END_OF_FILE}\n".encode(), b"")),
         compact=dumped and not re.search(rb"@OLD_SQL_MODE|^-- \w+ dump ", start, re.M),
         database=header_database(start),
     )

@@ -288,7 +288,7 @@ class ImportDump(Step[_ImportState | None, Params]):
                 name=seen.file.name,
                 label=seen.contents.digest,
                 databases=seen.method.databases,
-                because=describe_import(seen.method),
+                because=describe_import(seen.method, seen.contents.skipped),
             )
         )
         return changes
@@ -311,8 +311,10 @@ class ImportDump(Step[_ImportState | None, Params]):
         if seen.loaded:
             table_count = len(seen.loaded.staged.tables) if seen.loaded.staged else 0
             checks.append(Check("cluster", "tables whose rows were compared", "-", str(table_count), ok=True))
-        skipped = seen.loaded.skipped if seen.loaded else seen.contents.skipped
-        return [*checks, *skipped.notes()]
+            for event, statement in seen.loaded.enabling_statements.items():
+                advice = f"disabled; to enable it, run as root: {statement}"
+                checks.append(Check("cluster", f"event {event}", "-", advice, ok=True))
+        return [*checks, *seen.contents.skipped.notes()]
 
 
 import_dump = ImportDump()

@@ -1,5 +1,6 @@
 """Run the statements of an import or a copy on the writer."""
 
+import contextlib
 import re
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
@@ -15,13 +16,13 @@ from swarmbook.components.sql.appliers import time_zones_restored
 from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera, with_standalone_ids
 from swarmbook.components.sql.schema import SchemaObject, database_collation, user_databases
 from swarmbook.components.sql.server import Server, SqlFailed
-from swarmbook.components.sql.statements import Statement, quote
+from swarmbook.components.sql.statements import Statement, quote, use_statements
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.data_warnings import DataWarnings
 
-#: The session for definitions and rows that a server has printed. Their tables come in any order. A character set
-#: without a collation means its traditional default, such as utf8mb4_general_ci, which MariaDB 11.5 changed.
-EXPORT_SETTINGS = "SET foreign_key_checks = 0 /*M!110201 , character_set_collations = '' */"
+#: In a definition that a server has printed, a character set without a collation means its traditional default, such as
+#: utf8mb4_general_ci, which MariaDB 11.5 changed.
+EXPORT_COLLATIONS = "/*M!110201 SET character_set_collations = '' */"
 #: Stands for the server's collation in an ALTER DATABASE that replaces a CREATE DATABASE. The server itself would choose
 #: the traditional collation of its character set.
 SERVER_COLLATION = "CHARACTER SET DEFAULT"
@@ -35,11 +36,16 @@ _SHOW_WARNINGS = b"IF @@warning_count THEN SHOW WARNINGS; END IF;"
 
 @dataclass(frozen=True)
 class LoadStatement:
-    """A statement, its default database, and its name in errors. With an empty database, the previous one stays."""
+    """A statement, its default database, and its name in errors. With an empty database, the previous one stays.
+
+    Args:
+        commits: No later statement belongs to its transaction.
+    """
 
     database: str
     statement: Statement
     label: str = "a session setting"
+    commits: bool = True
 
 
 def adapted(target: Target, statements: Iterable[LoadStatement]) -> Iterator[LoadStatement]:
@@ -64,21 +70,6 @@ def prepare_databases(server: Server, databases: Iterable[str], dropped: Iterabl
     server.rows("SET foreign_key_checks = 1")
 
 
-def use_statements(database: str) -> list[bytes]:
-    """Build the statements that change the default database. Its name is UTF-8, whatever the session's character set is."""
-    return [
-        b"SET @swarmbook_charset = @@character_set_client, character_set_client = utf8mb4",
-        f"USE {quote(database)}".encode(),
-        b"SET character_set_client = @swarmbook_charset",
-    ]
-
-
-def use_database(session: Server, database: str) -> None:
-    """Change the default database."""
-    for statement in use_statements(database):
-        session.run(statement)
-
-
 def database_selector(target: Target, session: Server, databases: Collection[str]) -> Callable[[str], None]:
     """Return a function that changes a session's default database, if that is one of the user's ``databases``."""
     current = ""
@@ -86,7 +77,8 @@ def database_selector(target: Target, session: Server, databases: Collection[str
     def select(database: str) -> None:
         nonlocal current
         if database != current and target.stored_name(database) in databases:
-            use_database(session, database)
+            for statement in use_statements(database):
+                session.run(statement)
             current = database
 
     return select
@@ -106,12 +98,16 @@ def _may_share_batch(statement: Statement) -> bool:
     return len(statement.data) < _BATCH_BYTES and statement.changes_rows
 
 
+def _has_same_context(entry: LoadStatement, other: LoadStatement) -> bool:
+    return entry.database == other.database and entry.commits == other.commits
+
+
 def _batches(statements: Iterable[LoadStatement]) -> Iterator[list[LoadStatement]]:
     batch: list[LoadStatement] = []
     size = 0
     for entry in statements:
         length = len(entry.statement.data) if _may_share_batch(entry.statement) else _BATCH_BYTES
-        if batch and (size + length > _BATCH_BYTES or entry.database != batch[0].database):
+        if batch and (size + length > _BATCH_BYTES or not _has_same_context(entry, batch[0])):
             yield batch
             batch = []
             size = 0
@@ -122,7 +118,11 @@ def _batches(statements: Iterable[LoadStatement]) -> Iterator[list[LoadStatement
 
 
 def _run_batch(
-    session: Server, select: Callable[[str], None], batch: list[LoadStatement], warnings: DataWarnings | None
+    target: Target,
+    session: Server,
+    select: Callable[[str], None],
+    batch: list[LoadStatement],
+    warnings: DataWarnings | None,
 ) -> str:
     """Run some statements, and return why they failed; empty if they succeeded."""
     first = batch[0]
@@ -139,8 +139,15 @@ def _run_batch(
             session.run(sql)
         elif change := warnings.first_change(session.warnings_of(sql)):
             return f"{label}: {change}"
-        session.run(b"COMMIT")
+        if first.commits:
+            session.run(b"COMMIT")
     except SqlFailed as error:
+        # The client would have committed each statement of a file before the failed one. A stock server can replicate
+        # parts of a failed statement if its transaction commits.
+        is_autocommit = first.commits and len(batch) > 1
+        if warnings and is_autocommit and target.agent.has_corrections and not warnings.first_change(error.warnings):
+            with contextlib.suppress(SqlFailed):
+                session.run(b"COMMIT")
         return describe_failure(label, error)
     return ""
 
@@ -181,7 +188,7 @@ def load(target: Target, statements: Iterable[LoadStatement], size: int, warning
         select = database_selector(target, session, user_databases(target.server))
         for batch in _batches(statements):
             await_batch()
-            running = pool.submit(_run_batch, session, select, batch, warnings)
+            running = pool.submit(_run_batch, target, session, select, batch, warnings)
             sent += sum(len(entry.statement.data) for entry in batch)
             show(f"loaded {describe_progress(sent, size, sent / (time.monotonic() - started))}")
         await_batch()

@@ -23,7 +23,7 @@ from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.statements import STRING, Statement, quote, top_level_matches
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.comparison import cluster_definitions, member_differences
-from swarmbook.phases.migrate.load import EXPORT_SETTINGS, LoadStatement, adapted, load, prepare_databases
+from swarmbook.phases.migrate.load import EXPORT_COLLATIONS, LoadStatement, adapted, load, prepare_databases
 from swarmbook.phases.migrate.rehearsal import Rehearsal, rehearse, replaced_by
 from swarmbook.phases.migrate.source import SESSION, Source, addresses_of, connect
 
@@ -87,7 +87,9 @@ def creation_statements(
     collations = {database: database_collation(server, database) for database in databases}
     utf8 = LoadStatement("", Statement(b"SET NAMES utf8mb4"))
     yield utf8
-    yield LoadStatement("", Statement.of(EXPORT_SETTINGS))
+    yield LoadStatement("", Statement.of(EXPORT_COLLATIONS))
+    # The tables come in any order.
+    yield LoadStatement("", Statement(b"SET foreign_key_checks = 0"))
     if "TABLE" in kinds:
         for database, collation in collations.items():
             yield set_collation(database, collation)

@@ -28,7 +28,6 @@ from swarmbook.phases.migrate.load import (
     database_selector,
     describe_failure,
     prepare_databases,
-    use_database,
 )
 
 _OTHER_ENGINES_QUERY = "SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE ENGINE <> 'InnoDB'"
@@ -92,14 +91,7 @@ def _try(scratch: Scratch, entry: LoadStatement, *, may_have_rows: bool) -> None
     if statement.changes_rows or statement.match(r"(SELECT|DO)\b"):
         scratch.prepare(statement)
     elif statement.match("ALTER DATABASE"):
-        # The limited session lacks this privilege, which would also let it alter every table.
-        if defaults := scratch.limited.rows("SHOW VARIABLES LIKE 'character_set_collations'"):
-            scratch.admin.rows("SET character_set_collations = %s", defaults[0][1])
-        scratch.admin.run(statement.data)
-        # A session caches the collation of its default database until it selects another database.
-        if database := scratch.limited.value("SELECT DATABASE()"):
-            use_database(scratch.limited, "information_schema")
-            use_database(scratch.limited, database)
+        scratch.alter_database(statement)
     elif statement.match("SET"):
         scratch.run(statement.data)
         scratch.run(b"SET character_set_results = utf8mb4")

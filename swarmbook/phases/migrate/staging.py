@@ -40,6 +40,10 @@ GROUP BY BINARY TABLE_SCHEMA, BINARY TABLE_NAME"""
 
 #: A smaller file always runs in full, so that its plan already reports a failing row.
 _PREVIEWED_BYTES = 1 << 23
+_TURN_OFF_KEY_CHECKS = (
+    f"{EDIT_FILE}; if its tables are in no particular order, as in a dump made with --compact, "
+    "begin it with: SET foreign_key_checks = 0;"
+)
 
 
 class NeedsDirectLoad(Exception):
@@ -225,7 +229,12 @@ def _preview_statements(file: ImportFile, before: _Schema) -> Iterable[LoadState
     """Leave out the rows of a large file, if they cannot change its resulting objects or the method of its import."""
     outline = file.contents.outline
     definitions = [entry for entry in outline.statements if not entry.statement.changes_rows]
-    may_depend_on_rows = outline.unsupported or before.definitions or any(map(_may_store_a_local_time, definitions))
+    may_depend_on_rows = (
+        outline.unsupported
+        or outline.previous_result
+        or before.definitions
+        or any(map(_may_store_a_local_time, definitions))
+    )
     if file.contents.size < _PREVIEWED_BYTES or may_depend_on_rows:
         return file.statements()
     return [*file.settings, *definitions]
@@ -273,7 +282,8 @@ def stage(target: Target, file: ImportFile, *, is_preview: bool = False) -> Iter
             if (item in changed or outcome.has_used(item) or lacks_parent) and _holds_data(target, file, item):
                 raise NeedsDirectLoad(f"the file uses {item}, which holds data")
         if outcome.failure:
-            raise invalid_dump_error(file.path, outcome.failure, EDIT_FILE)
+            advice = _TURN_OFF_KEY_CHECKS if "foreign key constraint" in outcome.failure.lower() else EDIT_FILE
+            raise invalid_dump_error(file.path, outcome.failure, advice)
         result = _result(server, file, before, after)
         definitions = copyable_definitions(server, [*result.created, *result.filled])
         if change := data_warnings(contents, definitions).first_change(outcome.warnings):

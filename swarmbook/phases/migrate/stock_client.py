@@ -12,6 +12,7 @@ from swarmbook.base.external_errors import translate_errors
 from swarmbook.base.text import describe_progress
 from swarmbook.components.sql.schema import Definition, SchemaObject, user_databases
 from swarmbook.components.sql.server import Server, redact_row_values
+from swarmbook.components.sql.splitting import protect_crlf
 from swarmbook.components.sql.standalone import (
     SOCKET,
     Standalone,
@@ -20,10 +21,10 @@ from swarmbook.components.sql.standalone import (
     create_objects,
     start_standalone,
 )
-from swarmbook.components.sql.statements import names_in, quote
+from swarmbook.components.sql.statements import names_in, quote, use_statements
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.data_warnings import CODES
-from swarmbook.phases.migrate.load import LoadStatement, prepare_databases, use_statements, without_excerpt
+from swarmbook.phases.migrate.load import LoadStatement, prepare_databases, without_excerpt
 from swarmbook.ssh.commands import sh
 
 _USER = "swarmbook_import"
@@ -66,6 +67,7 @@ cat /tmp/warnings /tmp/tables
 echo end"""
 #: The server rejects a row whose parent is missing.
 MISSING_PARENT = 1452
+UNCOMMITTED_END = "it ends in a transaction, whose changes would be lost; add COMMIT"
 _CLIENT_OPTIONS = (
     f"--user={_USER}",
     "--sandbox",
@@ -73,12 +75,13 @@ _CLIENT_OPTIONS = (
     "--skip-reconnect",
     "--skip-column-names",
     "--quick",
+    "--comments",
     "--default-character-set=utf8mb4",
     "--max-allowed-packet=1G",
     f"--delimiter={_DELIMITER.decode()}",
 )
-#: An export can hold binary strings, and the comments in its stored programs belong to the source's definitions.
-_EXPORT_OPTIONS = ("--binary-mode", "--comments")
+#: An export can hold binary strings. A script can hold client commands, which this option would turn off.
+_EXPORT_OPTIONS = ("--binary-mode",)
 #: The answer proves that the client has reached the end, and gives the number of uncommitted row changes.
 _LAST_STATEMENTS = (
     b"SET NAMES utf8mb4, sql_select_limit = 1",
@@ -140,7 +143,9 @@ def _grant_user_databases(admin: Server) -> None:
         admin.rows(f"GRANT ALL ON {quote(database)}.* TO PUBLIC")
 
 
-def _client_input(statements: Iterable[LoadStatement], is_selectable: Collection[str]) -> Iterator[bytes]:
+def _client_input(
+    statements: Iterable[LoadStatement], is_selectable: Collection[str], *, is_export: bool
+) -> Iterator[bytes]:
     """Join statements. Each keeps its line number, so that the client's errors refer to the file."""
     chunk = bytearray()
     line = 1
@@ -152,7 +157,7 @@ def _client_input(statements: Iterable[LoadStatement], is_selectable: Collection
         if entry.database != database and entry.database in is_selectable:
             database = entry.database
             chunk += _DELIMITER.join([*use_statements(database), b""])
-        chunk += statement.data
+        chunk += statement.data if is_export else protect_crlf(statement.data)
         chunk += _DELIMITER
         # Dropping a database also deselects it.
         if statement.match(r"CREATE (OR REPLACE )?(DATABASE|SCHEMA)\b") and database in names_in(statement.code):
@@ -169,7 +174,7 @@ def _failure(lines: Sequence[str]) -> str:
     if lines[-1] != "end" or not re.fullmatch(r"uncommitted \d+", lines[0]):
         return "the client stopped before the end of the file"
     if lines[0] != "uncommitted 0":
-        return "it ends in a transaction, whose changes would be lost; add COMMIT"
+        return UNCOMMITTED_END
     return ""
 
 
@@ -205,7 +210,7 @@ def run_client(
         doing(target.node, "running the file on a temporary server") as show,
     ):
         channel.settimeout(params.backup_timeout)
-        for chunk in _client_input(statements, databases):
+        for chunk in _client_input(statements, databases, is_export=is_export):
             try:
                 channel.sendall(chunk)
             except OSError:

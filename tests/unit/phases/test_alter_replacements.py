@@ -2,16 +2,12 @@
 
 # ruff: noqa: F811
 
-from unittest.mock import Mock
-
 import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.components.sql.replacements import record_replacement, whole_database
 from swarmbook.components.sql.schema import SchemaObject
-from swarmbook.phases.alter import analysis, step
-from swarmbook.phases.migrate import dump_import, import_method, load, rehearsal, staging
 
 from .alter_bench import bench, servers  # noqa: F401
 
@@ -101,20 +97,10 @@ def test_an_entry_of_an_older_release_is_refused_after_a_table_that_it_names_is_
         ("INSERT INTO t VALUES (3, 7);", "29"),
     ],
 )
-def test_an_import_undoes_a_statement_unless_it_only_adds_rows(bench, monkeypatch, dump, total):
-    monkeypatch.setattr(dump_import, "open_target", step.open_target)
-    monkeypatch.setattr(dump_import, "member_differences", lambda _: [])
-    # The stock client needs a container. tests/live/test_import_results.py tests that method.
-    monkeypatch.setattr(import_method, "_staged_method", Mock(side_effect=staging.NeedsDirectLoad))
-    monkeypatch.setattr(load, "time_zones_restored", step.time_zones_restored)
-    monkeypatch.setattr(rehearsal, "scratch_server", lambda target, found, _: analysis.scratch_server(target, found))
-    params = bench.book.params
-    vars(params).update(migrate_dump="dump.sql", migrate_databases=["app"], migrate_stage="assess", wait_timeout=60)
-    vars(params).update(migrate_again=False, mariadb_database="app")
-    bench.file.with_name("dump.sql").write_text(dump)
+def test_an_import_undoes_a_statement_unless_it_only_adds_rows(bench, dump, total):
     script = "UPDATE t SET price = price * 2"
     bench.sql(TABLE.format("t"))
     bench.alter(script)
-    dump_import.import_dump.apply(bench.book, params, dump_import.import_dump.observe(bench.book), [])
+    bench.load(dump)
     bench.alter(script)
     assert bench.sql("SELECT SUM(price) FROM t") == total

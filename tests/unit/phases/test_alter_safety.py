@@ -70,6 +70,6 @@ def test_a_table_is_altered_through_a_copy_only_if_the_copy_keeps_every_row_and_
 
 @pytest.mark.parametrize(("size_in_backup", "method"), [(100_000_000, DIRECT), (65_536, COPY)])
 def test_a_trial_is_scaled_by_the_growth_of_its_table(size_in_backup, method):
-    analysis = Analysis(SimpleNamespace(id="a", number=1), size=100_000_000, obstacle="")
+    analysis = Analysis(SimpleNamespace(id="a", number=1, commits=True), size=100_000_000, obstacle="")
     trial = Trial(at=0, setting="", seconds={"a": 0.05}, sizes={"a": size_in_backup})
     assert choose_methods([analysis], trial, max_pause_s=1)[0].method == method

@@ -3,6 +3,7 @@
 # ruff: noqa: F811
 
 import hashlib
+import subprocess
 
 import pytest
 
@@ -35,7 +36,9 @@ END //
 DELIMITER ;
 """
 RESUMABLE = [
-    f"BEGIN; {NEW_ROLE} INSERT INTO permission VALUES ('export', LAST_INSERT_ID()); COMMIT;",
+    f"BEGIN; {NEW_ROLE} COMMIT; INSERT INTO permission VALUES ('export', LAST_INSERT_ID());",
+    f"""BEGIN; {NEW_ROLE} SET @id = LAST_INSERT_ID(); COMMIT;
+    BEGIN; UPDATE role SET name = CONCAT(name, '+'); INSERT INTO permission VALUES ('export', @id); COMMIT;""",
     f"{NEW_ROLE} SET @id = LAST_INSERT_ID(); {NEW_ROLE} INSERT INTO permission VALUES ('export', @id);",
     f"SELECT id INTO @id FROM role WHERE name = 'old'; {NEW_ROLE} INSERT INTO permission VALUES ('export', @id);",
     f"""/*!40014 SET @OLD=@@FOREIGN_KEY_CHECKS, FOREIGN_KEY_CHECKS=0, @@SESSION.sql_mode = 'ANSI_QUOTES' */; {NEW_ROLE}
@@ -57,6 +60,8 @@ OTHERS = [
     PREPARE p FROM @sql; EXECUTE p; EXECUTE IMMEDIATE 'DELETE FROM role';""",
     f"SET @n := 0; {NEW_ROLE} UPDATE role SET name = (@n := @n + 1) ORDER BY id; INSERT INTO role VALUES (20, @n);",
     "SET NAMES latin1; INSERT INTO role (name) VALUES ('é'); SET sql_mode = ORACLE; UPDATE role SET name = name || 'x';",
+    f"{PROCEDURE} START TRANSACTION; CALL upgrade(@id); COMMIT; UPDATE role SET level = @id;",
+    "ALTER DATABASE COLLATE latin1_bin; CREATE TABLE t (s CHAR(1) PRIMARY KEY); INSERT INTO role SELECT 9, COLLATION(MAX(s)) FROM t;",
 ]
 
 
@@ -184,6 +189,14 @@ def test_a_call_does_not_count_as_applied_after_a_table_of_its_database_is_repla
         "SET @a = ROW_COUNT()",
         "SET sql_mode = 'tulip'",
         "CALL missing()",
+        "BEGIN",
+        "SET autocommit = 0",
+        "SET autocommit = 1 - 1; COMMIT",
+        f"BEGIN; {NEW_ROLE} EXECUTE IMMEDIATE 'DO 1'; COMMIT",
+        f"BEGIN; {NEW_ROLE} DO NEXTVAL(s); COMMIT",
+        f"BEGIN; {NEW_ROLE} ROLLBACK",
+        "ALTER DATABASE mysql COLLATE latin1_bin",
+        "ALTER DATABASE COLLATE unknown",
         "ALTER TABLE role ADD c INT DEFAULT (@a)",
         "SET NAMES latin1; CREATE TABLE é (id INT PRIMARY KEY)",
     ],
@@ -205,7 +218,7 @@ def test_a_file_that_release_0_3_0_began_continues(bench):
     assert bench.sql("SELECT name FROM role") == "old+"
 
 
-@pytest.mark.parametrize("script", [RESUMABLE[1], RESUMABLE[3], OTHERS[1]])
+@pytest.mark.parametrize("script", [RESUMABLE[1], RESUMABLE[4], OTHERS[1]])
 def test_a_trial_keeps_the_session_between_statements(bench, script):
     bench.plan(script, max_pause=2)
     with bench.cluster.session() as server, bench.cluster.session() as session:
@@ -215,10 +228,66 @@ def test_a_trial_keeps_the_session_between_statements(bench, script):
 
 
 def test_the_plan_and_the_result_name_every_skipped_part(bench):
-    script = "BEGIN;\nCREATE TABLE t (id INT PRIMARY KEY);\nDO 1;\n-- migrate:down\nDROP TABLE t;"
+    script = "\nCREATE TABLE t (id INT PRIMARY KEY);\nDO 1;\n-- migrate:down\nDROP TABLE t;"
     (change,) = bench.alter(script)
     assert "t" in bench.sql("SHOW TABLES").split()
     skipped = bench.seen.state.skipped
-    assert [part.lines for part in skipped.parts.values()] == [[(5, 5)], [(1, 1)], [(3, 3)]]
+    assert [part.lines for part in skipped.parts.values()] == [[(5, 5)], [(3, 3)]]
     assert skipped.describe() in change.details[-1]
     assert set(skipped.notes()) <= set(step.change.verify(bench.book.params, bench.seen))
+
+
+@pytest.mark.parametrize("last", ["DO SETVAL(s, 100)", "SELECT 'done'\nDELETE FROM role"])
+def test_a_write_is_not_skipped_as_a_session_statement_after_the_last_change(bench, last):
+    assert refusal_of(bench, f"{NEW_ROLE} {last};").where == "statement 2"
+
+
+def test_a_shell_command_is_refused_with_a_command_that_removes_it(bench, tmp_path):
+    refusal = refusal_of(bench, f"{NEW_ROLE}\n\\! echo it's half done\n{NEW_ROLE}")
+    assert "line 2 " in refusal.seen
+    command = refusal.next.partition("with: ")[2].partition(";")[0].replace("NEW_FILE", "new.sql")
+    subprocess.run(command.replace("FILE", "up.sql"), shell=True, check=True, cwd=tmp_path)
+    assert len(bench.alter((tmp_path / "new.sql").read_text())) == 2
+
+
+def test_alter_database_on_the_command_line_runs_again_after_the_database_has_changed(bench):
+    for collation in ("latin1_bin", "utf8mb4_bin", "latin1_bin"):
+        bench.book.params.alter_sql = f"ALTER SCHEMA app COLLATE {collation}"
+        bench.book.params.alter_file = ""
+        seen = step.change.observe(bench.book)
+        step.change.apply(bench.book, bench.book.params, seen, step.change.plan(bench.book.params, seen))
+        assert bench.sql("SELECT @@collation_database") == collation
+
+
+@pytest.mark.parametrize("path", ["done/up.sql", "renamed.sql"])
+@pytest.mark.parametrize("addition", ["", "DELETE FROM permission;"])
+def test_a_moved_file_runs_only_with_again(bench, path, addition):
+    script = "UPDATE role SET id = id * 10; UPDATE role SET id = id + 1;"
+    bench.alter(script)
+    assert "--again" in refusal_of(bench, script + addition, path=path).next
+    assert bench.sql("SELECT id FROM role") == "61"
+    assert bench.alter(script + addition, path=path, again=True)[0].word is Word.DESTROY
+    assert bench.alter(script + addition, path=path) == bench.alter(script) == []
+    assert bench.sql("SELECT id FROM role") == "611"
+
+
+def test_a_corrected_copy_of_an_unfinished_file_is_refused(bench):
+    interrupt(bench, f"{NEW_ROLE} {OBSTACLE}")
+    assert "--again" in refusal_of(bench, f"{NEW_ROLE} DELETE FROM permission", path="second.sql").next
+
+
+def test_a_file_that_only_begins_like_a_finished_file_runs(bench):
+    bench.alter(f"DROP VIEW IF EXISTS v; {NEW_ROLE}")
+    assert len(bench.alter(f"DROP VIEW IF EXISTS v; {OBSTACLE}", path="second.sql")) == 2
+
+
+def test_a_file_that_an_older_release_applied_is_recognized_in_another_folder(bench):
+    bench.alter(NEW_ROLE)
+    bench.sql("UPDATE swarmbook.journal SET entry = JSON_REMOVE(entry, '$.content_id')")
+    assert "--again" in refusal_of(bench, NEW_ROLE, path="done/up.sql").next
+
+
+def test_a_file_stays_applied_if_an_older_release_converted_its_line_ends_or_ignored_its_transaction(bench):
+    script = "BEGIN;\nINSERT INTO role (name) VALUES ('a\r\nb');\n"
+    bench.alter(script.replace("\r\n", "\n") + "COMMIT;")
+    assert bench.alter(script) == []

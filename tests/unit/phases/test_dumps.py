@@ -82,7 +82,6 @@ def test_only_the_statements_for_user_tables_are_run(tmp_path, encode):
     direct = [(entry.database, entry.statement.code.split()[0]) for entry in direct_statements(statements)]
     assert direct == [("", "SET"), ("shop", "CREATE"), ("shop", "INSERT"), ("shop", "CREATE")]
     assert skipped_lines(contents.skipped) == [(3, 3), (4, 5), (7, 7), (8, 8), (11, 11), (15, 15), (16, 16)]
-    assert skipped_lines(scan_dump(file, "app").outline.skipped) == [(12, 12)]
     assert contents.changed == {SchemaObject("shop", "t")}
     assert contents.created == {SchemaObject("shop", "t"), SchemaObject("shop", "x", "TRIGGER")}
 
@@ -96,6 +95,28 @@ def test_a_dump_truncated_at_any_point_after_its_first_line_is_refused(tmp_path,
             scan_dump(file, "app")
 
 
+@pytest.mark.parametrize("version", ["8.23", "9.11", "10.9", "10.10"])
+def test_a_dump_needs_no_closing_line_if_its_version_may_not_write_it(tmp_path, version):
+    assert scan(tmp_path, f"-- MySQL dump {version}\nCREATE TABLE t (n INT);\n").created
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        "-- MySQL dump 10.11",
+        "-- MySQL dump 10.13  Distrib 8.4.0",
+        "-- MySQL dump 10.10\n/*!40101 SET @OLD_CHARACTER_SET_CLIENT=@@CHARACTER_SET_CLIENT */;",
+        "-- MySQL dump 10.10\n-- Dump completed\n-- MariaDB dump 10.19",
+    ],
+)
+def test_the_refusal_of_a_dump_without_its_closing_line_gives_that_line(tmp_path, start):
+    dump = f"{start}\nCREATE TABLE t (n INT);\n"
+    with pytest.raises(UsageError) as refusal:
+        scan(tmp_path, dump)
+    (file := tmp_path / "complete").write_text(dump + refusal.value.next.partition("the line: ")[2])
+    assert scan_dump(file, "app").created
+
+
 def test_a_script_is_not_taken_for_a_truncated_dump(tmp_path):
     script = "/*!40101 SET @OLD_CHARACTER_SET_CLIENT=@@CHARACTER_SET_CLIENT */;\nCREATE TABLE t (n INT)"
     (file := tmp_path / "install.sql").write_text(script)
@@ -104,7 +125,15 @@ def test_a_script_is_not_taken_for_a_truncated_dump(tmp_path):
 
 @pytest.mark.parametrize(
     "extra",
-    [b"\\! touch x;", b"system touch x;", b"ROLLBACK;", b"SHOW TABLES\\G\nDO 1;", b"DROP SCHEMA shop;", b"SHUTDOWN;"],
+    [
+        b"ROLLBACK;",
+        b"COMMIT AND CHAIN;",
+        b"SET TRANSACTION READ ONLY;",
+        b"ALTER EVENT e ENABLE;",
+        b"SHOW TABLES\\G\nDO 1;",
+        b"DROP SCHEMA shop;",
+        b"SHUTDOWN;",
+    ],
 )
 def test_a_statement_that_dump_programs_never_write_is_not_loaded_directly(tmp_path, extra):
     (whole := tmp_path / "whole").write_bytes(DUMP)
@@ -193,6 +222,8 @@ def scan(tmp_path, script):
         "DELIMITER ; /* seed */ INSERT INTO t VALUES (1);\n",
         "-- seed\rINSERT INTO t VALUES (1);\r",
         "DROP TABLE mysql.old, t;",
+        "\\! echo done\nDO 1;",
+        "system echo done\nDO 1;",
         "DELIMITER // INSERT INTO t VALUES (1) //\n",
     ],
 )
@@ -248,7 +279,7 @@ def test_a_database_that_the_file_has_filled_is_really_replaced(tmp_path):
 @pytest.mark.parametrize("end", ["-- migrate:down", "EXIT;"])
 def test_the_result_of_an_import_has_a_note_on_each_skipped_part(tmp_path, end, is_repeated):
     contents = scan(tmp_path, f"CREATE TABLE t (n INT);\nGRANT ALL ON t TO u;\n{end}\nDO 1;\n\nDROP TABLE t;")
-    method = ImportMethod(Mock(), ["app"], contents.skipped)
+    method = ImportMethod(Mock(created={}), ["app"])
     state = _ImportState(tmp_path, "app", contents, id="", loaded=None if is_repeated else method)
     notes = [check for check in import_dump.verify(Mock(), state) if check.name.startswith("skipped")]
     assert {note.result for note in notes} == {"note"}
