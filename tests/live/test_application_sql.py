@@ -443,6 +443,7 @@ def test_a_table_with_an_invalid_foreign_key_is_not_renamed_or_copied(lab):
     assert not app(lab, parent("INT"), child.format("INT"), *changes, unchecked, *changes)
     assert not app(lab, unchecked, parent("BIGINT"))
     assert app(lab, *changes, unchecked, *changes) == [REFUSED] * 6
+    assert app(lab, unchecked, "OPTIMIZE TABLE heir", "REPAIR TABLE heir") == [REFUSED] * 2
     assert app(lab, "TRUNCATE `elder-é`", "DROP TABLE `elder-é`") == [REFUSED] * 2
     assert app(lab, "ALTER TABLE heir DROP CONSTRAINT IF EXISTS other, FORCE") == [REFUSED]
     # A dump replaces one table after another.

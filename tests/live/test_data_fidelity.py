@@ -111,7 +111,7 @@ def test_a_restore_replaces_an_incomplete_copy_but_not_a_complete_one(lab):
         "SET sql_log_bin = 0; CREATE TABLE unlogged (id INT AUTO_INCREMENT PRIMARY KEY)",
         "SET sql_log_bin = 0; BEGIN; INSERT INTO unlogged VALUES (); COMMIT",
         "EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR INSERT INTO unlogged VALUES ()'",
-        "EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR ALTER TABLE unlogged ADD v INT'",
+        "SET STATEMENT sql_log_bin = 0 FOR ALTER TABLE unlogged ADD v INT",
         "SET STATEMENT sql_log_bin = 0 FOR CREATE DATABASE unlogged",
         "EXECUTE IMMEDIATE 'BEGIN NOT ATOMIC SET sql_log_bin = 0; DROP DATABASE unlogged; END'",
     ],
@@ -121,6 +121,13 @@ def test_a_replicated_change_reaches_the_binary_log_even_with_sql_log_bin_off(la
     root(lab, f"USE app; {statements}")
     replicated, logged = root(lab, "SELECT WSREP_LAST_SEEN_GTID(), @@gtid_binlog_pos").split()
     assert replicated != before and replicated in logged.split(",")
+
+
+@pytest.mark.parametrize("change", ["CREATE DATABASE unlogged", "CREATE VIEW app.unlogged_view AS SELECT 1"])
+def test_prepared_ddl_that_would_not_be_logged_is_refused(lab, change):
+    statement = f"EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR {change}'"
+    output = inside(lab, NODE, f"mariadb -e {shlex.quote(statement)} || true")
+    assert "ERROR 1180" in output and "Remove sql_log_bin" in output
 
 
 def test_verify_names_a_missing_definer(lab):

@@ -9,8 +9,6 @@ A replication thread would also grant privileges on a new routine to its definer
 from __future__ import annotations
 
 import re
-import struct
-import zlib
 
 #: Must match ``replicated_settings`` in ``swarmbook/images/galera/corrections/ddl_settings.h``.
 SETTINGS = (
@@ -51,35 +49,10 @@ _WITHOUT_AUTOMATIC_GRANTS = (
 )
 _MAX_CLAUSE_BYTES = 4096
 
-#: An event's time, type, server, length, end position and flags.
-_HEADER = struct.Struct("<IBIIIH")
-#: The sizes of a query's default database and status variables. Those and its text follow.
-_QUERY_HEADER = struct.Struct("<8xB2xH")
-_QUERY_KIND = 2
-_COMPRESSED_QUERY_KIND = 165
-#: These bits of a compressed text's first byte give the size of the length that follows it.
-_LENGTH_SIZE_MASK = 7
-_CHECKSUM_SIZE = 4
 
-
-def _query_event(text: bytes, *, started: int, server: int, has_checksum: bool) -> bytes:
-    body = _QUERY_HEADER.pack(0, 0) + b"\0" + text
-    length = _HEADER.size + len(body) + (_CHECKSUM_SIZE if has_checksum else 0)
-    event = _HEADER.pack(started, _QUERY_KIND, server, length, 0, 0) + body
-    return event + struct.pack("<I", zlib.crc32(event)) if has_checksum else event
-
-
-def _start_of_text(event: bytes) -> bytes:
-    kind = _HEADER.unpack_from(event)[1]
-    database_size, status_size = _QUERY_HEADER.unpack_from(event, _HEADER.size)
-    text = event[_HEADER.size + _QUERY_HEADER.size + status_size + database_size + 1 :]
-    if kind == _COMPRESSED_QUERY_KIND:
-        compressed = text[1 + (text[0] & _LENGTH_SIZE_MASK) :]
-        return zlib.decompressobj().decompress(compressed, _MAX_CLAUSE_BYTES)
-    return text[:_MAX_CLAUSE_BYTES]
-
-
-def _setting_statements(text: bytes) -> tuple[bytes, bytes] | None:
+def setting_statements(statement: bytes) -> tuple[bytes, bytes] | None:
+    """Return the statements that set and reset the settings of a schema change, or None if it has no settings."""
+    text = statement[:_MAX_CLAUSE_BYTES]
     if _NEW_ROUTINE.match(text):
         return _WITHOUT_AUTOMATIC_GRANTS
     clause = _CLAUSE.match(text)
@@ -87,15 +60,3 @@ def _setting_statements(text: bytes) -> tuple[bytes, bytes] | None:
         return None
     defaults = b", ".join(name + b"=DEFAULT" for name in re.findall(rb"(\w+)=", clause[1]))
     return b"SET SESSION " + clause[1], b"SET SESSION " + defaults
-
-
-def setting_events(event: bytes, *, has_checksum: bool) -> tuple[bytes, bytes]:
-    """Return the events that set and reset the settings of a query event. Both are empty if it has no settings."""
-    statements = _setting_statements(_start_of_text(event))
-    if not statements:
-        return b"", b""
-    started, _, server, *_ = _HEADER.unpack_from(event)
-    before, after = (
-        _query_event(text, started=started, server=server, has_checksum=has_checksum) for text in statements
-    )
-    return before, after

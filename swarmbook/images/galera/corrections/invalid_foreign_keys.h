@@ -88,7 +88,7 @@ static int meets_invalid_key(const change *c)
   int has_checks = !thd_test_options(c->thd, OPTION_NO_FOREIGN_KEY_CHECKS);
   int is_new_table = is_statement(s, "CREATE", "TABLE") && !is(after(q, s->verb), "OR");
   /* A copy of the child would no longer enforce the key, until the member restarts. */
-  int can_copy = alters || is(s->object, "INDEX");
+  int can_copy = alters || is(s->object, "INDEX") || IS_ANY(s->verb, "OPTIMIZE", "REPAIR");
   /* The other keys of a statement that names one table are its parents. */
   int names_several = IS_ANY(s->verb, "RENAME", "OPTIMIZE", "REPAIR") || (is(s->verb, "DROP") && !is(s->object, "INDEX"));
   size_t count = names_several ? c->key_count : 1 + (alters && renames);

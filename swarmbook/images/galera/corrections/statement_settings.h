@@ -34,12 +34,23 @@ static int has_local_value(const change *c)
   return 0;
 }
 
+/* query_rewrite.h has removed sql_log_bin from a direct statement. The server's version of a view or a routine omits the clause. */
+static int may_skip_logging(const change *c)
+{
+  query q = statement_ending_at(c->thd, c->sent.end);
+  statement sent = read_statement(&q, c->sent.start);
+  token settings = {sent.first_setting.start, sent.settings_end.start};
+  return opt_bin_log && !is_empty(sent.settings_end) && contains(settings, "sql_log_bin");
+}
+
 /* Returns the reason for refusing a statement, or NULL. */
 static const char *check_statement_settings(const change *c)
 {
   const statement *s = &c->replicated;
   token settings = {s->first_setting.start, s->settings_end.start};
-  if (is_empty(s->settings_end) || is_replication_thread(c->thd)) return NULL;
+  if (is_replication_thread(c->thd)) return NULL;
+  if (may_skip_logging(c)) return "their binary logs would lack it. Remove sql_log_bin from SET STATEMENT";
+  if (is_empty(s->settings_end)) return NULL;
   if (contains(settings, "max_session_mem_used") || contains(settings, "max_tmp_session_space_usage"))
     return "only some of them might reach this limit. Remove it from SET STATEMENT";
   return has_local_value(c) ? "they cannot compute the values of SET STATEMENT. Use constants" : NULL;

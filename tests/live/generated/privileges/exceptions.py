@@ -50,6 +50,8 @@ def find_permitted_failure(case, error, series):
         return "a statement that names a temporary table"
     if case.comment in _UNCERTAIN_COMMENTS and re.match(r"GRANT |REVOKE |.* DEFINER=", case.statement):
         return "a grant or a definer with an unusual comment"
+    if case.setting.startswith("sql_log_bin") and case.way not in TOP_LEVEL_WAYS:
+        return "sql_log_bin before DDL in a prepared statement or a stored program"
     if GALERA_COMMENT in case.text:
         return "a comment that only the receiving member would run"
     if case.sql_mode and case.setting.startswith("sql_mode"):

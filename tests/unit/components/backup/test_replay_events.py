@@ -6,7 +6,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmbook.components.backup import replay_events
 from swarmbook.components.backup.applier import RELAY_INDEX, RELAY_LOG, applier_options, apply_command
 from swarmbook.components.backup.binlog import MAGIC
 from swarmbook.components.backup.replay_events import adapt_for_replay
@@ -94,8 +93,26 @@ def test_a_statement_without_checks_can_update_its_own_rows_in_an_empty_table(tm
     assert values == ["7"]
 
 
-def test_an_insert_over_the_limit_keeps_its_checks(log, tmp_path, monkeypatch):
-    events, gtid = log
-    monkeypatch.setattr(replay_events, "MAX_STATEMENT_BYTES", 0)
-    report, _ = replayed(tmp_path, b"".join(adapt_for_replay([events])), gtid)
-    assert "Last_SQL_Errno: 1452" in report
+def test_a_long_insert_with_updates_and_a_cascade_is_replayed_without_a_parent_index(tmp_path_factory):
+    """The source no longer enforces the key of the copied table. After its restart, the replica does."""
+    schema = """CREATE DATABASE app; USE app;
+        CREATE TABLE parent (id INT PRIMARY KEY, code INT, KEY (code));
+        CREATE TABLE child (id INT PRIMARY KEY, code INT REFERENCES parent (code), n INT, pad TEXT);
+        CREATE TABLE owner (id INT PRIMARY KEY);
+        CREATE TABLE owned (id INT PRIMARY KEY REFERENCES owner (id) ON DELETE CASCADE);
+        INSERT INTO owner VALUES (1), (2); INSERT INTO owned VALUES (1), (2);
+        CREATE TRIGGER cleans AFTER UPDATE ON child FOR EACH ROW DELETE FROM owner WHERE id = NEW.id;
+        SET foreign_key_checks = 0; ALTER TABLE parent DROP KEY code;"""
+    query = "SELECT COUNT(*), SUM(n) FROM app.child; SELECT id FROM app.owned"
+    folder = tmp_path_factory.mktemp("logs")
+    with standalone_server(f"--log-bin={folder}/log", "--binlog-format=ROW", "--server-id=7") as source:
+        gtid = source.client(
+            f"{schema} SET STATEMENT sql_log_bin = 0 FOR ALTER TABLE child FORCE, ALGORITHM=COPY; SET foreign_key_checks = 1;"
+            "INSERT INTO child SELECT 1 + seq % 2000, 1, 0, REPEAT('x', 9000) FROM seq_0_to_2000 ON DUPLICATE KEY UPDATE n = 7;"
+            "SELECT @@gtid_binlog_pos; FLUSH BINARY LOGS"
+        )
+    events = (folder / "log.000001").read_bytes().removeprefix(MAGIC)
+    assert len(events) > 1 << 24
+    assert "Last_SQL_Errno: 1452" in replayed(tmp_path_factory.mktemp("plain"), events, gtid, query)[0]
+    report, values = replayed(tmp_path_factory.mktemp("changed"), b"".join(adapt_for_replay([events])), gtid, query)
+    assert f"Reached: {gtid}\n" in report and values == ["2000", "7", "2"]
