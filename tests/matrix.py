@@ -115,6 +115,7 @@ EXCLUDED = {
     "migrate_from",
     "migrate_password",
     "migrate_ca",
+    "migrate_tls",
     "migrate_databases",
     "migrate_stage",
     "migrate_again",

@@ -116,6 +116,7 @@ def _migration_arguments(params: Params) -> list[str]:
         *_options("--database", *params.migrate_databases),
         *(["--again"] if params.migrate_again else []),
         *_options("-p", params.migrate_ca and f"migrate_ca={params.migrate_ca}"),
+        *(["-p", f"migrate_tls={params.migrate_tls}"] if params.migrate_tls != "verified" else []),
     ]
 
 

@@ -516,7 +516,10 @@ class Params(BaseModel):
     )
     migrate_password: SuppliedSecret = _param("", "14", "password for migrate_from: env:NAME or file:PATH")
     migrate_ca: LocalPath = _param(
-        "", "14", "CA file for verifying the source; empty: unverified TLS, if it is offered"
+        "", "14", "CA file for verifying the source; empty: the CAs that this computer trusts"
+    )
+    migrate_tls: Literal["verified", "unverified", "optional"] = _param(
+        "verified", "14", "TLS to and from the source: verified, unverified (any certificate) or optional (also no TLS)"
     )
     migrate_databases: list[DatabaseName] = _param([], "14", "databases to migrate; empty: all")
     migrate_stage: Literal["assess", "copy", "replicate", "cutover", "back", "abandon"] = _param(

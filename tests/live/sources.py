@@ -4,7 +4,7 @@ import contextlib
 import secrets
 import subprocess
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pymysql
@@ -26,10 +26,13 @@ class Source:
     #: The command that runs the dump program, either directly or through `docker exec`.
     dumper: list
     container: str = ""
+    #: The parameters that let swarmbook connect, with or without verification.
+    tls: dict = field(default_factory=lambda: {"migrate_tls": "optional"})
 
     @property
     def options(self):
-        return ["--from", f"migrator@{self.host}:{self.port}", "--password", "env:SOURCE_PASSWORD"]
+        tls = [word for name, value in self.tls.items() for word in ("-p", f"{name}={value}")]
+        return ["--from", f"migrator@{self.host}:{self.port}", "--password", "env:SOURCE_PASSWORD", *tls]
 
     def root(self, statements):
         """Run statements as root, and return the rows of the last statement."""
@@ -75,10 +78,21 @@ def galera_image(series):
     return subprocess.check_output([sys.executable, "-c", code], text=True).split()[-1]
 
 
+def self_signed(file, address):
+    """Write a certificate for an address, and its key beside it."""
+    options = f"req -x509 -newkey rsa:2048 -nodes -subj /CN={address} -addext subjectAltName=IP:{address}".split()
+    files = ["-out", file, "-keyout", file.with_suffix(".key")]
+    subprocess.run(["openssl", *options, *files], check=True, capture_output=True)
+    return file
+
+
 @contextlib.contextmanager
-def mariadb(series, address, folder, *options):
-    """Run Debian's MariaDB server, without swarmbook's settings and plugins."""
+def mariadb(series, address, folder, *options, verified=False):
+    """Run Debian's MariaDB server, without swarmbook's settings and plugins. ``verified`` gives it a certificate."""
     folder.mkdir(exist_ok=True)
+    if verified:
+        options += ("--ssl-cert=/source/source.pem", "--ssl-key=/source/source.key")
+        certificate = self_signed(folder / "source.pem", address)
     (port,) = free_ports(1)
     script = """common='--no-defaults --user=root --datadir=/source/data --innodb-log-file-size=32M --debug-no-sync'
         [ -d /source/data ] || mariadb-install-db $common --skip-test-db --auth-root-authentication-method=normal --skip-name-resolve --force
@@ -97,7 +111,10 @@ def mariadb(series, address, folder, *options):
     container = subprocess.check_output([*run, *arguments], text=True).strip()
     try:
         dumper = ["docker", "exec", container, "mariadb-dump", "--socket=/source/socket"]
-        yield Source(address, port, folder / "socket", dumper, container).wait()
+        source = Source(address, port, folder / "socket", dumper, container)
+        if verified:
+            source.tls = {"migrate_ca": str(certificate)}
+        yield source.wait()
     finally:
         subprocess.run(["docker", "rm", "-fv", container], capture_output=True, check=False)
 

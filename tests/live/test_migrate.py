@@ -5,8 +5,8 @@ import gzip
 import itertools
 import shlex
 import signal
-import subprocess
 import threading
+from dataclasses import replace
 
 import pymysql
 import pytest
@@ -223,6 +223,7 @@ def test_a_live_application_moves_from_10_11_and_can_go_back(lab, empty, address
         def on_source(php, option, code, **options):  # the source has no TLS
             return run(*old, php, option, f"error_reporting(0); define('MYSQL_CLIENT_FLAGS', 0); {code}", **options)
 
+        migrate(lab, replace(source, tls={}), "replicate").refused(3, "migrate_tls=optional")
         blog = WordPress(on_source, folder)
         with ordering(lab, source):
             blog.add("Before")
@@ -261,6 +262,7 @@ def test_the_advice_finishes_each_killed_stage(lab, empty, address, tmp_path, mo
             "migrate_password": source.options[3],
             "migrate_databases": ["app"],
             "migrate_stage": stage,
+            **source.tls,
         }
         words = ["migrate", *source.options, "--database", "app", "--stage", stage]
         # The cluster stays read-only after the way back.
@@ -342,7 +344,8 @@ def test_the_assessment_finds_filters_grouped_ids_and_other_databases(lab, empty
 
 def test_only_one_side_accepts_writes_even_after_the_source_restarts(lab, empty, address, tmp_path):
     event = "SELECT STATUS, DEFINER FROM information_schema.EVENTS"
-    with sources.mariadb("11.8", address, tmp_path, *LOGGING, "--gtid-domain-id=3", "--event-scheduler=ON") as source:
+    options = (*LOGGING, "--gtid-domain-id=3", "--event-scheduler=ON")
+    with sources.mariadb("11.8", address, tmp_path, *options, verified=True) as source:
         prepared(source).root("CREATE USER retired ACCOUNT LOCK")
         migrate(lab, source, "replicate").expect(0)
         migrate(lab, source, "cutover").refused(2, "PROMOTE", "app@%", "app.daily", "migrator@%")
@@ -384,10 +387,11 @@ def test_a_migration_of_release_0_3_0_is_finished_despite_a_killed_cutover(lab, 
     with sources.mariadb("11.8", address, tmp_path / "source", *LOGGING, "--gtid-domain-id=4") as source:
         prepared(source)
         release = Release("1ee201f", lab, tmp_path)
+        unverified = replace(source, tls={})
         with release.notebooks():
-            migrate(lab, source, "replicate", env={**ENVIRONMENT, "PYTHONPATH": str(release.source)}).expect(0)
+            migrate(lab, unverified, "replicate", env={**ENVIRONMENT, "PYTHONPATH": str(release.source)}).expect(0)
             killed = killed_after("read_only = ON", package=release.source)
-            assert migrate(lab, source, "cutover", "--yes", env=killed).code != 0
+            assert migrate(lab, unverified, "cutover", "--yes", env=killed).code != 0
         assert source.root("SELECT @@read_only, @@event_scheduler") == [(1, "OFF")]
         migrate(lab, source, "cutover", "--yes").refused(3, "SET GLOBAL event_scheduler = ON")
         source.root("SET GLOBAL read_only = OFF, event_scheduler = ON")
@@ -411,18 +415,30 @@ def test_a_migration_of_release_0_3_0_is_finished_despite_a_killed_cutover(lab, 
         assert source.root("SELECT STATUS FROM information_schema.EVENTS") == [("ENABLED",)]
 
 
-def test_the_sources_certificate_is_verified_against_migrate_ca(lab, empty, address, tmp_path):
-    for name in ("source", "stranger"):
-        options = f"req -x509 -newkey rsa:2048 -nodes -subj /CN={address} -addext subjectAltName=IP:{address}".split()
-        files = ["-out", tmp_path / f"{name}.pem", "-keyout", tmp_path / f"{name}.key"]
-        subprocess.run(["openssl", *options, *files], check=True, capture_output=True)
-    tls = "--ssl-cert=/source/source.pem", "--ssl-key=/source/source.key"
-    with sources.mariadb("11.8", address, tmp_path, *LOGGING, "--gtid-domain-id=2", *tls) as source:
-        wrong, right = (("-p", f"migrate_ca={tmp_path / name}.pem") for name in ("stranger", "source"))
-        migrate(lab, prepared(source), "replicate", *wrong).refused(3, "CERTIFICATE_VERIFY_FAILED")
-        migrate(lab, source, "replicate", *right).expect(0)
+def test_the_source_and_the_cluster_verify_each_other(lab, empty, address, tmp_path):
+    def replica_status():
         status = "".join(inside(lab, node, "mariadb -Ee 'SHOW SLAVE STATUS'") for node in NODES)
-        assert "Slave_IO_Running: Yes" in status and "Master_SSL_Verify_Server_Cert: Yes" in status
+        assert "Slave_IO_Running: Yes" in status
+        return status
+
+    stranger = sources.self_signed(tmp_path / "stranger.pem", address)
+    with sources.mariadb("11.8", address, tmp_path, *LOGGING, "--gtid-domain-id=2", verified=True) as source:
+        prepared(source)
+        for tls in ({}, {"migrate_ca": stranger}):
+            migrate(lab, replace(source, tls=tls), "replicate").refused(3, "CERTIFICATE_VERIFY_FAILED", "migrate_tls")
+        migrate(lab, replace(source, tls={"migrate_tls": "unverified"}), "replicate").expect(0)
+        assert "Master_SSL_Verify_Server_Cert: No" in replica_status()
+
+        # Without migrate_ca, the members get all CAs that the control host trusts.
+        trusting = {**ENVIRONMENT, "SSL_CERT_FILE": source.tls["migrate_ca"]}
+        migrate(lab, replace(source, tls={}), "replicate", env=trusting).expect(0)
+        assert "Master_SSL_Verify_Server_Cert: Yes" in replica_status()
+
+        migrate(lab, source, "cutover", "--yes").expect(0)
+        (way_back,) = source.root("SHOW SLAVE STATUS")
+        assert any("/swarmbook-ca-" in str(value) for value in way_back)
+        app(lab, "CALL put(2)")
+        migrate(lab, source, "back", "--yes").expect(0)
         migrate(lab, source, "abandon", "--yes").expect(0)
 
 
@@ -446,7 +462,7 @@ def test_a_galera_source_loses_a_member_during_the_migration(lab, empty, address
         first.grant("migrator", "ALL ON *.*")
         first.grant("app", "ALL ON app.*")
         with ordering(lab, second):
-            migrate(lab, first, "replicate", *second.options).expect(0)
+            migrate(lab, first, "replicate", "--from", second.options[1]).expect(0)
             lab.docker.api.kill(first.container)
             until(lambda: second.root("SHOW STATUS LIKE 'wsrep_cluster_size'")[0][1] == "1")
             migrate(lab, second, "cutover", "--yes").expect(0)

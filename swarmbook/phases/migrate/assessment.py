@@ -193,11 +193,13 @@ def assess(book: Book) -> CheckTable:
     with open_source(book) as source:
         findings = findings_of(source)
         size = source.size
+        security = source.security
         if not _lacking_privileges(source):
             findings += behaviour_changes(source)
     space = required_space(size, book.params.mariadb_binlog_days)
     facts = {
         "server": source.variables["version"],
+        "connection": security,
         "databases": f"{', '.join(source.databases)}: {size / 1e6:,.0f} MB",
         "estimated disk space": f"{space / 1e6:,.0f} MB on each member",
         "estimated copy time": f"{size / _COPY_BYTES_PER_S / 60:,.1f} minutes at {_COPY_BYTES_PER_S / 1e6:g} MB/s",

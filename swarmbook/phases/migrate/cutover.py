@@ -24,7 +24,11 @@ from swarmbook.phases.migrate.fence import (
 from swarmbook.phases.migrate.objects import copy_events, definition_differences, event_statuses
 from swarmbook.phases.migrate.progress import MigrationProgress, make_cluster_writable, save_progress
 from swarmbook.phases.migrate.source import Source, addresses_of, connect, open_source
-from swarmbook.phases.migrate.way_back import reverse_replication_obstacle, start_reverse_replication
+from swarmbook.phases.migrate.way_back import (
+    install_cluster_ca,
+    reverse_replication_obstacle,
+    start_reverse_replication,
+)
 
 #: Seconds for which the source must log nothing after it has become read-only.
 _QUIET_PERIOD_S = 0.5
@@ -119,6 +123,9 @@ def _refuse_unrecorded_fence(source: Source, progress: MigrationProgress) -> Non
 def _prepare(target: Target, progress: MigrationProgress) -> MigrationProgress:
     """Copy the events and compare everything, while the source still accepts writes."""
     with open_source(target.book) as source:
+        # Find out before the writes move whether the way back can be verified.
+        if not reverse_replication_obstacle(source):
+            install_cluster_ca(source)
         equal_table_count = replication.compare_live(source, target)
         statuses = progress.event_statuses
         # An interrupted cutover may already have disabled the events.

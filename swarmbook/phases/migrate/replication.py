@@ -16,7 +16,8 @@ from swarmbook.components.galera.members import sql_command
 from swarmbook.components.sql.server import Server
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.comparison import checksums, require_no_differences, row_differences
-from swarmbook.phases.migrate.source import Source, addresses_of, ca_of, password_of, snapshot
+from swarmbook.phases.migrate.source import Source, addresses_of, password_of, snapshot
+from swarmbook.phases.migrate.source_tls import ca_of
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import line
@@ -144,6 +145,11 @@ def replica_state(server: Server) -> str:
     if (status.get("Slave_IO_Running"), status.get("Slave_SQL_Running")) == ("Yes", "Yes"):
         return "running"
     return line(f"stopped: {status.get('Last_IO_Error') or status.get('Last_SQL_Errno') or 'no error'}")
+
+
+def replica_verifies(server: Server) -> bool:
+    """Tell whether a replica verifies the certificate of the server that it replicates from."""
+    return server.first_row("SHOW SLAVE STATUS").get("Master_SSL_Verify_Server_Cert") == "Yes"
 
 
 def wait_for_replica(target: Target) -> None:

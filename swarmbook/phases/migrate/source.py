@@ -2,10 +2,8 @@
 
 import contextlib
 import re
-import ssl
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 from swarmbook.agent.replica import highest_gtids
 from swarmbook.base.codes import Code
@@ -14,6 +12,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.sql.schema import SchemaObject, user_databases
 from swarmbook.components.sql.server import Server, SqlFailed
 from swarmbook.net.sql import Connection, Content, Recording
+from swarmbook.phases.migrate.source_tls import is_verified, tls_context, tls_error
 
 #: Rows are copied and compared as text, which must not depend on the server's settings.
 SESSION = "SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', time_zone = '+00:00'"
@@ -44,21 +43,6 @@ def password_of(book: Book) -> str:
     return book.cluster.secret("migrate_password", reference).reveal() if reference else ""
 
 
-def ca_of(book: Book) -> str:
-    """Return the CA certificate that the source's certificate must be signed by, or an empty string."""
-    file = book.cluster.root / Path(book.params.migrate_ca).expanduser()
-    try:
-        if pem := file.read_text("ascii") if book.params.migrate_ca else "":
-            ssl.create_default_context(cadata=pem)
-        elif book.params.migrate_ca:
-            raise ValueError("the file is empty")
-    except (OSError, ValueError) as error:
-        raise UsageError(
-            "the CA file cannot be read", where=str(file), seen=str(error), next="correct migrate_ca"
-        ) from None
-    return pem
-
-
 @dataclass(frozen=True)
 class Source:
     """A session on the source, its global variables, and the databases to migrate."""
@@ -85,6 +69,13 @@ class Source:
     def encrypted(self) -> bool:
         return bool(self.server.rows("SHOW SESSION STATUS LIKE 'Ssl_cipher'")[0][1])
 
+    @property
+    def security(self) -> str:
+        """How the connection is protected."""
+        if is_verified(self.book):
+            return "verified TLS"
+        return "unverified TLS" if self.encrypted else "unencrypted"
+
     def tables(self, condition: str) -> list[SchemaObject]:
         """List the tables that meet a condition on information_schema.TABLES."""
         query = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA IN %s AND "
@@ -99,8 +90,7 @@ class Source:
 
 @contextlib.contextmanager
 def connect(book: Book, address: Address) -> Iterator[Source]:
-    """Log in to one server. Without ``migrate_ca``, TLS is used if the server offers it, but is not verified."""
-    ca = ca_of(book)
+    """Log in to one server."""
     timeout_s = book.params.backup_timeout
     connection = Connection(
         Recording(book.transcript, "here", Content.USER_DATA, f"the source {address}"),
@@ -109,7 +99,7 @@ def connect(book: Book, address: Address) -> Iterator[Source]:
         user=address.user,
         password=password_of(book).encode(),
         autocommit=True,
-        ssl=ssl.create_default_context(cadata=ca) if ca else None,
+        ssl=tls_context(book),
         defer_connect=True,
         connect_timeout=_CONNECT_TIMEOUT_S,
         read_timeout=book.params.wait_timeout,
@@ -120,11 +110,11 @@ def connect(book: Book, address: Address) -> Iterator[Source]:
         with server.errors():
             connection.connect()
     except SqlFailed as error:
-        raise WorldError(
+        raise tls_error(error, str(address)) or WorldError(
             f"cannot log in to the source as {address.user}",
             where=str(address),
             seen=error.seen,
-            next="check migrate_from, migrate_password and migrate_ca, and repeat the command",
+            next="check migrate_from and migrate_password, and repeat the command",
             code=Code.SOURCE_UNAVAILABLE,
         ) from None
     connection._read_timeout = timeout_s  # type: ignore[attr-defined]  # a checksum sends nothing until it has finished

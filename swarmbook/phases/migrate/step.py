@@ -38,8 +38,9 @@ from swarmbook.phases.migrate.progress import (
     save_progress,
 )
 from swarmbook.phases.migrate.rehearsal import Rehearsal
-from swarmbook.phases.migrate.replication import replica_state
+from swarmbook.phases.migrate.replication import replica_state, replica_verifies
 from swarmbook.phases.migrate.source import Source, addresses_of, open_source
+from swarmbook.phases.migrate.source_tls import is_verified
 from swarmbook.phases.migrate.way_back import follows_cluster, reverse_replication_obstacle
 
 _COPY_AGAIN = "to replace the cluster's tables with a new copy, add --again"
@@ -57,11 +58,16 @@ def _cluster_is_read_only(target: Target) -> Check:
 def _while_replicating(target: Target) -> list[Check]:
     replica = target.agent.replica
     lag = f"{replica.seconds} s" if replica and replica.seconds is not None else "unknown"
-    return [
+    checks = [
         equal("cluster", "replication", "running", replica_state(target.server)),
         Check("cluster", "replication lag", "-", lag, ok=True),
         _cluster_is_read_only(target),
     ]
+    # The migration may have begun without verification. A failed check installs the login and the CA again.
+    if is_verified(target.book):
+        actual = "verified" if replica_verifies(target.server) else "not verified"
+        checks.append(equal("cluster", "the source's certificate", "verified", actual))
+    return checks
 
 
 def _after_cutover(source: Source, target: Target, progress: MigrationProgress) -> list[Check]:
@@ -155,7 +161,8 @@ def _describe_way_back(source: Source, *, live: bool = True) -> str:
     obstacle = way_back.reverse_replication_obstacle(source) if live else "this is an offline copy"
     if obstacle:
         return f"no way back, because {obstacle}"
-    return "after the cutover, the source follows the cluster as a way back"
+    security = "with a copy of the cluster's CA certificate" if is_verified(source.book) else "with unverified TLS"
+    return f"after the cutover, the source follows the cluster as a way back, {security}"
 
 
 def _listed(names: Sequence[str]) -> str:
@@ -194,6 +201,8 @@ def _observe_copy(source: Source, target: Target, progress: MigrationProgress, *
 
 def _observe_cutover(source: Source, target: Target, progress: MigrationProgress) -> MigrationState:
     if progress.stage == "cutover":
+        if way_back.has_outdated_ca(source):
+            progress = replace(progress, finished=False)
         return MigrationState(progress, details=[_describe_way_back(source)])
     if progress.stage != "replicate":
         raise _refusal_error("the cluster does not replicate from this source", "first use --stage replicate")

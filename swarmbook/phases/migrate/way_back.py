@@ -1,6 +1,7 @@
 """Make the source replicate from the cluster after a cutover, and move the writes back to the source."""
 
 import contextlib
+import hashlib
 from dataclasses import replace
 
 from swarmbook.base.codes import Code
@@ -14,8 +15,10 @@ from swarmbook.components.sql.target import Target, open_target
 from swarmbook.phases.migrate.comparison import checksums, require_no_differences, row_differences
 from swarmbook.phases.migrate.fence import Fence, events_with_status, lift_fences
 from swarmbook.phases.migrate.progress import MigrationProgress, make_cluster_writable, save_progress
-from swarmbook.phases.migrate.replication import replica_state, set_source, table_patterns
+from swarmbook.phases.migrate.replication import replica_state, replica_verifies, set_source, table_patterns
 from swarmbook.phases.migrate.source import Source, addresses_of, snapshot
+from swarmbook.phases.migrate.source_tls import is_verified
+from swarmbook.state.pki import Purpose
 
 _REPLICA_USER = "swarmbook_way_back"
 _PRIVILEGE_MISSING = 1227
@@ -31,10 +34,57 @@ def reverse_replication_obstacle(source: Source) -> str:
     return next((reason for reason, applies in obstacles.items() if applies), "")
 
 
+def _cluster_ca(source: Source) -> tuple[str, bytes]:
+    """Return the path of the cluster's CA file on the source, and its content.
+
+    SQL can neither replace nor delete a file, so each content has its own name.
+    """
+    bundle = source.book.authority(Purpose.DATABASE).bundle
+    folder = source.variables["secure_file_priv"] or source.variables["datadir"]
+    return f"{folder.rstrip('/')}/swarmbook-ca-{hashlib.sha256(bundle).hexdigest()[:16]}.pem", bundle
+
+
+def install_cluster_ca(source: Source) -> str:
+    """Save the cluster's CA certificate on the source, and return its path; empty if the way back is not verified."""
+    if not is_verified(source.book):
+        return ""
+    path, bundle = _cluster_ca(source)
+    problem = "the file has another content, or the server cannot read it"
+    try:
+        if source.server.value("SELECT LOAD_FILE(%s)", path) is None:
+            source.server.rows("SELECT %s INTO DUMPFILE %s", bundle.decode("ascii"), path)
+        if source.server.value("SELECT LOAD_FILE(%s)", path) == bundle:
+            return path
+    except SqlFailed as error:
+        problem = str(error.seen)
+    raise WorldError(
+        "the source cannot store the cluster's CA certificate, which the way back needs",
+        where=f"{path} on {source.address}",
+        seen=problem,
+        next="grant the login FILE, and check secure_file_priv; "
+        "or, to accept any certificate, use -p migrate_tls=unverified without migrate_ca",
+        code=Code.MIGRATION_REFUSED,
+    )
+
+
+def has_outdated_ca(source: Source) -> bool:
+    """Tell whether the cluster's CA has been rotated since the source began to verify the cluster."""
+    if not (follows_cluster(source) and replica_verifies(source.server)):
+        return False
+    return bool(source.server.first_row("SHOW SLAVE STATUS")["Master_SSL_CA_File"] != _cluster_ca(source)[0])
+
+
+def _set_verification(source: Source, ca_file: str) -> None:
+    source.server.rows(
+        "CHANGE MASTER TO MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = %s", ca_file, bool(ca_file)
+    )
+
+
 def start_reverse_replication(source: Source, target: Target, position: str) -> None:
     """Make the source replicate the cluster's transactions after a position, through the writer endpoint."""
     book = target.book
     server = source.server
+    ca_file = install_cluster_ca(source)
     secret = Secret("way back", password()[:32])
     account = f"'{_REPLICA_USER}'@'%'"
     target.server.rows(
@@ -51,12 +101,13 @@ def start_reverse_replication(source: Source, target: Target, position: str) -> 
         server.rows("SET GLOBAL gtid_strict_mode = %s", source.variables["gtid_strict_mode"])
     server.rows(
         "CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %s, MASTER_USER = %s, MASTER_PASSWORD = %s, MASTER_SSL = 1, "
-        "MASTER_SSL_VERIFY_SERVER_CERT = 0, MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 2",
+        "MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 2",
         book.node(target.node).private_address,
         book.params.endpoint_writer_port,
         _REPLICA_USER,
         secret.reveal(),
     )
+    _set_verification(source, ca_file)
     server.rows("START SLAVE")
     advice = "the cutover is complete; let the source reach endpoint_writer_port (see mariadb_clients), and repeat the command"
     _wait_for_source(source, target, advice)
@@ -132,8 +183,10 @@ def _stop_cluster_writes(source: Source, target: Target, progress: MigrationProg
     follows = follows_cluster(source)
     try:
         if follows:
+            ca_file = install_cluster_ca(source)
             # A restart of the source removes the filter, and may have stopped the replica.
             source.server.rows("STOP SLAVE")
+            _set_verification(source, ca_file)
             source.server.rows("SET GLOBAL replicate_wild_do_table = %s", table_patterns(source.databases))
             source.server.rows("START SLAVE")
             _wait_for_source(source, target, advice)

@@ -194,6 +194,7 @@ def test_what_needs_a_skipped_node_stays_to_do(unfinished):
         "restore --to '2026-11-28 14:03:07' --of other",
         "restore --snapshot 1a2b3c4d",
         "migrate --from a@db.example.com --password env:OLD --stage back --database shop -p migrate_ca=ca.pem",
+        "migrate --from a@db.example.com --stage cutover -p migrate_tls=optional",
         "migrate --dump dump.sql --again",
         "standby",
         "standby --take-over lost",
