@@ -37,6 +37,7 @@ from swarmbook.agent.eviction import Eviction, signal_server
 from swarmbook.agent.evs_control import TimeoutControl, saved_view_version
 from swarmbook.agent.fence import FenceBlocked, end_lock_holders, fence, read_lock_holders
 from swarmbook.agent.log import log
+from swarmbook.agent.log_masking import watch_dumps
 from swarmbook.agent.paths import DATA, SERVER_STATUS, file_version
 from swarmbook.agent.peers import PORT
 from swarmbook.agent.polling import MAX_STATUS_AGE_S, POLL_INTERVAL_S, PollInterval
@@ -340,6 +341,7 @@ def main() -> None:
     for task in (agent.writer_tasks, agent.watchdog, agent.watchdog.disk, agent.publisher.schema_monitor):
         threading.Thread(target=task.run, daemon=True).start()
     threading.Thread(target=binlog_space.run, daemon=True).start()
+    threading.Thread(target=watch_dumps, daemon=True).start()
     outages = agent.publisher.peer_outages
     threading.Thread(target=outages.run, args=(lambda: agent.writer_tasks.peers,), daemon=True).start()
     lookup = (os.environ["GALERA_PEERS"], os.environ["GALERA_SUBNET"], lambda: outages.synced)

@@ -8,11 +8,13 @@ import pwd
 import select
 import signal
 import subprocess
+import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from swarmbook.agent.log_masking import copy_masked, mask_logged_statements
 from swarmbook.agent.paths import CONFIG, SAFE_TLS_SHUTDOWN
 
 #: Runs the rest of a command line as the server's user.
@@ -22,6 +24,8 @@ AS_MYSQL = ("setpriv", "--no-new-privs", "--reuid=mysql", "--regid=mysql", "--in
 _STOP_TIMEOUTS_S = {"agent": 15.0, "announcer": 3.0}
 #: Minimum seconds between two starts of the agent or the announcer.
 _MIN_RESPAWN_INTERVAL_S = 0.5
+#: Seconds to wait for the end of a stopped server's log. A state transfer's script can keep the pipe open.
+_LOG_END_TIMEOUT_S = 1.0
 
 
 class StartFailed(Exception):
@@ -43,7 +47,7 @@ def log(text: str) -> None:
 
 def show_errors(file: Path, prefix: str = "") -> None:
     """Copy the first errors and the last lines of a program's output to the container's log."""
-    lines = file.read_text("utf-8", "replace").splitlines()
+    lines = mask_logged_statements(file.read_text("utf-8", "replace")).splitlines()
     for line in dict.fromkeys([*[line for line in lines if "ERROR" in line][:10], *lines[-15:]]):
         os.write(2, f"{prefix}{line}\n".encode(errors="replace"))
 
@@ -66,6 +70,7 @@ class Processes:
 
     def __init__(self) -> None:
         self.server: subprocess.Popen[bytes] | None = None
+        self._server_log: threading.Thread | None = None
         self._children: dict[int, subprocess.Popen[bytes]] = {}
         self._services: dict[str, tuple[subprocess.Popen[bytes], float, Sequence[str], Mapping[str, str]]] = {}
         self._stopping = False
@@ -91,21 +96,28 @@ class Processes:
         self._services[name][0].kill()
 
     def start_server(self, *options: str, environment: Mapping[str, str]) -> None:
-        """Start the server."""
+        """Start the server, and copy its masked log to the container's log."""
         preload = ("env", f"LD_PRELOAD={SAFE_TLS_SHUTDOWN}")
         command = ["mariadbd", f"--defaults-file={CONFIG}", *options]
         # The server that bootstraps is often stopped again, so only the log keeps its command line.
         log(f"starting {' '.join(command)}")
-        self.server = self.start([*AS_MYSQL, *preload, *command], env={**os.environ, **environment})
+        read, write = os.pipe()
+        self._server_log = threading.Thread(target=copy_masked, args=(read, 2), daemon=True)
+        self._server_log.start()
+        try:
+            self.server = self.start([*AS_MYSQL, *preload, *command], env={**os.environ, **environment}, stderr=write)
+        finally:
+            os.close(write)
 
     def stop_server(self, stop_signal: signal.Signals = signal.SIGTERM, timeout_s: float = float("inf")) -> int:
         """Stop the server, kill it if that takes too long, and return its exit code."""
         server, self.server = self.server, None
-        assert server is not None
+        assert server is not None and self._server_log is not None
         server.send_signal(stop_signal)
         if not self._wait_for_exit(server, timeout_s):
             server.kill()
         code = server.wait()
+        self._server_log.join(_LOG_END_TIMEOUT_S)
         return code if code >= 0 else 128 - code
 
     def run(self, command: Sequence[str | Path], output: Path, **options: Any) -> int:

@@ -17,6 +17,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from swarmbook.agent import external_source
+from swarmbook.agent.log_masking import mask_logged_statements
 
 CREATE_TABLE = (
     "CREATE TABLE IF NOT EXISTS swarmbook.following (id TINYINT NOT NULL PRIMARY KEY, "
@@ -124,7 +125,7 @@ def parse_replica_status(output: str) -> Replica | None:
         host=(fields.get("Master_Host", ""), int(port) if port.isdigit() else 0),
         seconds=int(seconds) if seconds.isdigit() else None,
         received=",".join(each[0] for each in _GTID.finditer(fields.get("Gtid_IO_Pos", ""))),
-        error=(fields.get("Last_SQL_Error") or fields.get("Last_IO_Error") or "")[:300],
+        error=mask_logged_statements(fields.get("Last_SQL_Error") or fields.get("Last_IO_Error") or "")[:300],
     )
 
 

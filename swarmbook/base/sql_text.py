@@ -100,17 +100,6 @@ _ACCOUNT_WORD = re.compile(
     rf"(?P<kept>,\s*{_ACCOUNT}(?=\s+IDENTIFIED\b)|%\(\w+\)s|(?:\*/|\.\.\.)\s*$)|{_NAME}|[^\s(),;=]+", re.I
 )
 
-#: The start of a statement in a log of MariaDB or Galera, or of a part of a statement in other output.
-_LOGGED_STATEMENT = re.compile(
-    r"""(?P<label>(?<!Slave )\b(?:Query(?: \(0x\w+\))?|SQL): ?['"]?)"""
-    rf"""|\bsyntax to use near |(?=\bIDENTIFIED\s+(?:BY|VIA|WITH)\b|{_PASSWORD_KEYWORDS}['"])""",
-    re.I,
-)
-_LOGGED_VALUE = re.compile(r"""['"]|/\*|--|\#|\b0x|(?:(?<=IDENTIFIED)|(?<=PASSWORD))\b""", re.I)
-_LOGGED_ERROR_CODE = re.compile(r"', (?:Error_code|Internal MariaDB error code): \d+$")
-_DOCKER_TIME = re.compile(r"(?:\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}Z ?)?")
-_LOG_ENTRY = re.compile(r"\d{4}-\d\d-\d\d[T ]+\d?\d:\d\d:\d\d|WSREP_SST: ")
-
 
 def _rewritten(statement: str, replace: Callable[[re.Match[str]], str]) -> str:
     text = statement[:_MAX_LENGTH]
@@ -256,31 +245,3 @@ def password_placeholders(statement: str) -> list[int | str]:
     placeholders = [match for match in _PLACEHOLDER.finditer(statement) if match[0] != "%%"]
     password_starts = {match.end() for match in re.finditer(_PASSWORD_KEYWORDS, statement, re.I)}
     return [match["name"] or index for index, match in enumerate(placeholders) if match.start() in password_starts]
-
-
-def mask_logged_statements(log: str) -> str:
-    """Mask each statement in a server's log, from its first string or password to its end.
-
-    The server does not escape a logged statement, so the statement is assumed to last until the next log entry.
-
-    Example:
-        >>> mask_logged_statements("Query: 'CREATE USER ann IDENTIFIED BY 'tulip'', Error_code: 1396")
-        "Query: 'CREATE USER ann IDENTIFIED ********', Error_code: 1396"
-    """
-    lines = []
-    in_statement = False
-    for line in log.split("\n"):
-        time = _DOCKER_TIME.match(line)
-        start = time.end() if time else 0
-        code = _LOGGED_ERROR_CODE.search(line)
-        end = code.start() if code else len(line)
-        is_entry = bool(_LOG_ENTRY.match(line, start))
-        statement = _LOGGED_STATEMENT.search(line, start, end)
-        # The beginning of a statement is missing if only the log's last lines were read.
-        if not is_entry and (in_statement or (code and not statement)):
-            line = line[:start] + MASK + line[end:]
-        elif statement and (value := _LOGGED_VALUE.search(line, statement.end(), end)):
-            line = f"{line[: value.start()].rstrip()} {MASK}{line[end:]}"
-        in_statement = not code and (bool(statement and statement["label"]) or (in_statement and not is_entry))
-        lines.append(line)
-    return "\n".join(lines)

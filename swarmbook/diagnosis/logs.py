@@ -12,12 +12,12 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
+from swarmbook.agent.log_masking import mask_logged_statements
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask
-from swarmbook.base.sql_text import mask_logged_statements
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
 from swarmbook.diagnosis.symptoms import Line, Section, pick_relevant_lines

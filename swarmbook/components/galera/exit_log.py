@@ -2,9 +2,9 @@
 
 import contextlib
 
+from swarmbook.agent.log_masking import mask_logged_statements
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.secrets import mask
-from swarmbook.base.sql_text import mask_logged_statements
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pymysql.converters import escape_string
 
+from swarmbook.agent.log_masking import mask_logged_statements
 from swarmbook.base.sql_text import (
     mask_account_passwords,
-    mask_logged_statements,
     mentions_credentials,
     without_credentials,
     without_literals,
