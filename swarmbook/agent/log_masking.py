@@ -23,7 +23,7 @@ _LOGGED_STATEMENT = re.compile(
     re.I,
 )
 _LOGGED_VALUE = re.compile(r"""['"]|/\*|--|\#|\b0x|(?:(?<=IDENTIFIED)|(?<=PASSWORD))\b""", re.I)
-_LOGGED_ERROR_CODE = re.compile(r"', (?:Error_code|Internal MariaDB error code): \d+$")
+_LOGGED_ERROR_CODE = re.compile(r"', (?:Gtid [\d-]+, )?(?:Error_code|Internal MariaDB error code): \d+$")
 _DOCKER_TIME = re.compile(r"(?:\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}Z ?)?")
 _LOG_ENTRY = re.compile(r"\d{4}-\d\d-\d\d[T ]+\d?\d:\d\d:\d\d|WSREP_SST: ")
 _ACCOUNT_STATEMENT = re.compile(rb"\bIDENTIFIED\b|\bPASSWORD\s*[('\"]|\bSET\s+PASSWORD\b", re.I)

@@ -171,6 +171,7 @@ FAILED = f"{ENTRY}Slave SQL: Error 'Operation CREATE USER failed for 'ann'@'%'' 
         f"{FAILED}'CREATE USER ann IDENTIFIED BY 'it\\'s zebra'', Internal MariaDB error code: 1396",
         f"{FAILED}'CREATE USER ann\n  IDENTIFIED BY\n  'zebra'\n  REQUIRE SSL', Error_code: 1396",
         f"{FAILED}'CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO CALL login(\"zebra\")', Error_code: 1537",
+        f"{FAILED}'CREATE USER ann IDENTIFIED BY 'zebra'', Gtid 0-7-3, Internal MariaDB error code: 1396",
         f"{ENTRY}WSREP: TO isolation failed for: 3, schema: shop, sql: SET PASSWORD = PASSWORD('zebra').",
         "Query (0x7f00): CREATE SERVER s FOREIGN DATA WRAPPER mysql OPTIONS (PASSWORD 'zebra')",
         "ERROR 1064 (42000) at line 1: check the manual for the right syntax to use near 'zebra' at line 1",
