@@ -13,6 +13,13 @@ from swarmbook.render.order import follows_a_change
 #: Marks a command that was not sent in this form.
 EQUIVALENT_SIGN = "\N{DAGGER}"
 EQUIVALENT_MEANING = "the equivalent that you can type; swarmbook used an API or its own script"
+#: The prompt of a statement that only the current writer accepts, whichever member it ran on.
+WRITER = "writer"
+_REPLICATED_STATEMENT = re.compile(
+    r"\s*(INSERT|UPDATE|DELETE|REPLACE|LOAD|CALL|CREATE|ALTER|DROP|RENAME|TRUNCATE|OPTIMIZE|ANALYZE|REPAIR|GRANT|REVOKE"
+    r"|SET\s+(PASSWORD|DEFAULT))\b",
+    re.I,
+)
 _MAX_LINES = 12
 #: A longer command is folded away, because a shortened one could not be typed.
 _MAX_TEXT_LENGTH = 800
@@ -59,6 +66,8 @@ class Line:
         notes = [self.excerpt.note] if self.excerpt.note else []
         if self.is_setup:
             return notes
+        if WRITER in self.outputs:
+            notes.append(f"ran on {format_hosts(sorted({command.host for command in self.commands}))}")
         if self.count == 0 and self.read_only:
             notes.append("result of an earlier step")
         if self.count > len(self.outputs) and not self.read_only:
@@ -106,6 +115,12 @@ def _outcome(command: Command, excerpt: Excerpt) -> str:
     return command.tail
 
 
+def _prompt_host(command: Command, excerpt: Excerpt) -> str:
+    """Return where a line must be typed. A statement that failed keeps its member, which may be the cause."""
+    is_on_member = command.via is Via.SQL and command.host != "here"
+    return WRITER if is_on_member and command.exit == 0 and _REPLICATED_STATEMENT.match(excerpt.text) else command.host
+
+
 def _lines_by_text(commands: Iterable[Command]) -> list[Line]:
     """Merge equal excerpts. A repeated query stands where it ran last, because the checks use that result."""
     lines: list[Line] = []
@@ -121,7 +136,7 @@ def _lines_by_text(commands: Iterable[Command]) -> list[Line]:
                 line = lines[position]
                 if command.read_only:
                     lines.append(lines.pop(position))
-            line.outputs[command.host] = _outcome(command, excerpt)
+            line.outputs[_prompt_host(command, excerpt)] = _outcome(command, excerpt)
             line.count += command.count
             line.is_emphasized |= excerpt.is_emphasized
             line.commands.append(command)

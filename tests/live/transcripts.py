@@ -7,7 +7,7 @@ from pathlib import Path
 
 from swarmbook.model.command import Via
 from swarmbook.record.reader import read_record
-from swarmbook.render.transcript import Line, transcript_lines
+from swarmbook.render.transcript import WRITER, Line, transcript_lines
 
 from .conftest import Lab
 
@@ -49,7 +49,7 @@ def problems_of(lab: Lab, line: Line, above: Sequence[Line], *, is_replayed: boo
         return sql_syntax_problems(lab, host, line.text) if is_sql else shell_problems(lab, host, setup, line.text)
     code, output = (type_sql if is_sql else type_shell)(lab, host, [*setup, line.text])
     shown = line.outputs[host]
-    last = [command for command in line.commands if command.host == host][-1]
+    last = [command for command in line.commands if host in (command.host, WRITER)][-1]
     must_fail = last.exit != 0 or " 0 received" in shown
     if bool(code) != must_fail:
         return [f"exit code {code} on {host}: {output}"]
@@ -69,7 +69,8 @@ def type_shell(lab: Lab, host: str, lines: Sequence[str]) -> tuple[int, str]:
 
 
 def type_sql(lab: Lab, host: str, lines: Sequence[str]) -> tuple[int, str]:
-    done = lab.swarmbook("sql", lab.file(), "--root", "--member", host, input="\n".join(lines))
+    member = [] if host == WRITER else ["--member", host]
+    done = lab.swarmbook("sql", lab.file(), "--root", *member, input="\n".join(lines))
     return done.code, done.output
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from swarmbook.base.secrets import MASK, register
-from swarmbook.model.command import UNKNOWN_EXIT, Excerpt, read_details
+from swarmbook.model.command import UNKNOWN_EXIT, Excerpt, Via, read_details
 from swarmbook.model.transcript import Command, Request, Transcript, emphasized, folded
 from swarmbook.render.commands import as_html, command_blocks
 from swarmbook.render.transcript import transcript_html, transcript_lines
@@ -215,3 +215,24 @@ def test_concurrent_threads_lose_no_commands(tmp_path: Path, monkeypatch: pytest
         thread.join()
     assert transcript.position() == 160
     assert all(json.loads(line)["text"] == "x" * 500 for line in (tmp_path / "ledger.jsonl").read_text().splitlines())
+
+
+def test_a_change_of_data_is_shown_at_the_writers_prompt() -> None:
+    def sent(host, text, exit=0):
+        excerpt = Excerpt(text, setup=("USE shop;",))
+        return Command(host, text, exit, 0.1, via=Via.SQL, read_only="SELECT" in text, excerpts=(excerpt,))
+
+    commands = [
+        sent("sw1", "INSERT INTO t VALUES (1);"),
+        sent("sw2", "SELECT * FROM t;"),
+        sent("sw2", "SET GLOBAL wsrep_desync = ON;"),
+        sent("sw3", "DELETE FROM t;", exit=1),
+    ]
+    assert [(sorted(line.outputs), line.notes) for line in transcript_lines(commands)] == [
+        (["sw2", "sw3", "writer"], []),
+        (["writer"], ["ran on sw1"]),
+        (["sw2"], []),
+        (["sw2"], []),
+        (["sw3"], []),
+    ]
+    assert "writer sql&gt;" in transcript_html(commands)
