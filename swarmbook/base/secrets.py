@@ -51,7 +51,7 @@ __all__ = [
 ]
 
 #: The pattern of a reference, in pydantic's regular expression syntax.
-REFERENCE_PATTERN = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$"
+REFERENCE_PATTERN = r"^(generate|env:[A-Za-z_][A-Za-z0-9_]*|file:[^\p{C}\p{Zl}\p{Zp}]+)$"
 _EXTERNAL_REFERENCE = re.compile(r"(env|file):(.+)")
 _MIN_MASKED_LENGTH = 6
 _MAX_SECRET_BYTES = 64 << 10

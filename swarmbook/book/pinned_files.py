@@ -116,10 +116,21 @@ def _values(notebooks: Sequence[UserNotebook], parameters: Mapping[str, Any]) ->
     return values
 
 
+def _referenced_paths(value: object) -> list[str]:
+    if isinstance(value, Mapping):
+        value = list(value.values())
+    if isinstance(value, (list, tuple, set)):
+        return [path for item in value for path in _referenced_paths(item)]
+    if not isinstance(value, str):
+        return []
+    # The reference is the whole value, follows NAME=, or is quoted inside other text.
+    return [*re.findall(r"(?:^|=)file:(?!//)(.+)", value), *re.findall(r"""['"=]file:(?!//)([^'"]+)""", value)]
+
+
 def _secret_files(notebooks: Sequence[UserNotebook], parameters: Mapping[str, Any], home: Path) -> set[str]:
     """Return the files that ``file:PATH`` references name. Even a hash would help to guess their content."""
     files = set()
-    for name in re.findall(r"""['"=]file:(?!//)([^'"]+)""", repr(_values(notebooks, parameters))):
+    for name in _referenced_paths(_values(notebooks, parameters)):
         for base in (home, Path.cwd()):
             files.add(os.path.abspath(base / os.path.expanduser(name)))
     return files

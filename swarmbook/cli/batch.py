@@ -25,6 +25,7 @@ from swarmbook.cli.common import example, json_option, say, terminal_width
 from swarmbook.cli.notebook_batch import DEFAULT_JOBS, run_notebook_batch
 from swarmbook.cli.notebook_options import NotebookCommand, NotebookOptions, log_output_option, with_notebook_options
 from swarmbook.cli.run import cell_timeout_option, only_option, reason_option, signing_key_option
+from swarmbook.cli.start_failure import notifies_start_failure, notify_job_failure
 from swarmbook.model import states
 from swarmbook.model.plan import DIGEST_PREFIX, Plan
 from swarmbook.params import Params, load_params
@@ -38,6 +39,7 @@ _STDERR_TAIL_LINES = 12
 
 
 @click.command(cls=NotebookCommand, epilog=example("swarmbook batch params/*.yaml --jobs 3"))
+@notifies_start_failure
 @click.argument(
     "files", type=click.Path(dir_okay=False), metavar="PARAMS...|NOTEBOOK INPUT...", nargs=-1, required=True
 )
@@ -154,10 +156,11 @@ def _run_clusters(
         plan_options: dict[str, tuple[str, ...]] = {}
         if what == "run":
             plans = {}
-            for name, (_, params) in clusters.items():
+            for name, (path, params) in clusters.items():
                 try:
                     plans.update(_plan_needing_approval(params, only))
                 except SwarmbookError as error:  # one unreachable cluster must not stop the others
+                    notify_job_failure(error, path)
                     refused[name] = Outcome(name, error.exit_code, 0.1, stderr=f"{type(error).__name__}: {error}")
             for name, refusal in _collect_approvals(plans, each=each, yes=yes, digests=digests, err=as_json).items():
                 refused[name] = Outcome(name, refusal.exit_code, 0.1, stderr=f"{type(refusal).__name__}: {refusal}")

@@ -12,11 +12,13 @@ from typing import Any
 
 from swarmbook.api.batch import InputResult, can_run_in_parallel, run_batch
 from swarmbook.api.session import Session
-from swarmbook.base.errors import ParameterError, UsageError
+from swarmbook.base.errors import ParameterError, SwarmbookError, UsageError
 from swarmbook.base.secrets import mask, mask_data
 from swarmbook.base.text import format_count, shell_quoted, truncate
 from swarmbook.cli.common import say, terminal_width
 from swarmbook.cli.notebook_options import NotebookOptions
+from swarmbook.cli.start_failure import notify_job_failure
+from swarmbook.model import states
 from swarmbook.model.checks import Table
 from swarmbook.model.notebooks import UserNotebook, reference
 from swarmbook.params.csv_inputs import TABLE_SUFFIXES, read_input_table
@@ -62,6 +64,12 @@ def run_notebook_batch(
         say(f"{result.input}: {result.status}, {result.seconds:.1f} s", err=as_json)
 
     results = run_batch(sessions, jobs, report)
+    if unstarted := [result for result in results if result.folder is None and result.status == states.FAILED]:
+        failure = SwarmbookError(
+            f"{format_count(len(unstarted), 'input')} of {len(results)}: {unstarted[0].error.splitlines()[0]}"
+        )
+        failure.exit_code = max(result.exit_code for result in unstarted)
+        notify_job_failure(failure, path)
     if as_json:
         entries = [asdict(result) | {"values": mask_data(inputs[result.input])} for result in results]
         say(json.dumps(entries, indent=2, default=str))

@@ -19,6 +19,9 @@ from swarmbook.params import Params
 from swarmbook.params.flat import read_flat_yaml
 from swarmbook.params.overrides import parse_overrides
 from swarmbook.params.user_notebooks import is_valid_built_in
+lazy from swarmbook.model.plan import read_plan
+lazy from swarmbook.record.resume import read_run_to_resume
+lazy from swarmbook.record.trust import require_trusted_plan, require_trusted_run
 lazy from swarmbook.runner.hooks import resolve_hooks, send_to_hooks, summary_without_run
 
 #: The key in click's context that shows that the command has dealt with its failure.
@@ -55,7 +58,29 @@ def notify_start_failure(error: SwarmbookError) -> None:
     if context.meta.get(_HANDLED) or isinstance(error, (ConfirmationMissing, Interrupted)):
         return
     mark_failure_handled()
-    params = _readable_settings(context.params)
+    for options in _jobs(context.params):
+        _notify(options, error)
+
+
+def notify_job_failure(error: SwarmbookError, file: str) -> None:
+    """Call ``on_failure`` for one parameter file or notebook of a batch, whose job did not start."""
+    if not isinstance(error, (ConfirmationMissing, Interrupted)):
+        _notify({**click.get_current_context().params, "path": file}, error)
+
+
+def _jobs(options: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Return a command's options for each of its jobs. Only a batch of parameter files has several."""
+    if "files" not in options:
+        return [options]
+    if options["what"] == "plan":
+        return []
+    files = options["files"]
+    return [{**options, "path": file} for file in (files[:1] if files[0].endswith(".ipynb") else dict.fromkeys(files))]
+
+
+def _notify(options: Mapping[str, Any], error: SwarmbookError) -> None:
+    context = click.get_current_context()
+    params = _readable_settings(options)
     if not params.on_failure:
         return
     try:
@@ -72,7 +97,7 @@ def notify_start_failure(error: SwarmbookError) -> None:
             write_private(file, error.code.value)
     name = str(context.command.name)
     cluster = params.cluster if "cluster" in params.model_fields_set else ""
-    text = f"{name}: {cluster or _target(context.params)} did not start: {error.what}"
+    text = f"{name}: {cluster or _target(options)} did not start: {error.what}"
     for line in send_to_hooks(
         hooks, summary_without_run(text, cluster, name, error.exit_code), "", params.wait_timeout
     ):
@@ -81,14 +106,30 @@ def notify_start_failure(error: SwarmbookError) -> None:
 
 def _readable_settings(options: Mapping[str, Any]) -> Params:
     """Return the settings of a notification, whatever mistakes the other parameters have."""
-    values: dict[str, Any] = {}
-    for file in filter(None, (_target(options), current_file())):
+    values = {} if _target(options) else _stored_parameters(options)
+    # A notebook may have selected its cluster's parameter file.
+    files = [current_file()] if _target(options).endswith(".ipynb") else [_target(options)]
+    for file in filter(None, files):
         if not file.endswith(".ipynb"):
             with contextlib.suppress(OSError, BadInput):
                 values = read_flat_yaml(read_input(Path(file)))[0]
     values |= parse_overrides(options.get("given", ()))[0]
     names = values.keys() & {"cluster", "on_failure", "wait_timeout"}
     return Params(**{name: values[name] for name in names if is_valid_built_in(name, values[name])})
+
+
+def _stored_parameters(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the parameters of the plan or the run to resume. An untrusted file must not choose a program to start."""
+    with contextlib.suppress(SwarmbookError, OSError):
+        if file := options.get("plan_file"):
+            plan = read_plan(file)
+            is_approved = bool(options["approve"]) and plan.approved_by(options["approve"])
+            require_trusted_plan(file, plan, home(), given=False, digest=is_approved)
+            return {**plan.parameters, "cluster": plan.cluster}
+        if folder := options.get("resume"):
+            run = read_run_to_resume(folder, require_trusted_run(folder, home(), ()))
+            return {**run.parameters, "cluster": run.cluster}
+    return {}
 
 
 def _target(options: Mapping[str, Any]) -> str:

@@ -1,7 +1,7 @@
 r"""The validation pattern and description for each type of string parameter.
 
-No pattern admits a newline, or a character that is special to a terminal. Only a local path may contain the characters
-that are special to a shell, SQL or YAML. All values are quoted wherever they are used.
+No pattern admits a newline, or a character that is special to a terminal. Only a local path, also after ``file:``, may
+contain the characters that are special to a shell, SQL or YAML. All values are quoted wherever they are used.
 pydantic evaluates the patterns with Rust's regular expressions, in which
 ``$`` matches only at the end of the text, and not before a final newline as in Python.
 """
@@ -182,11 +182,13 @@ SoftLayerEndpoint = Annotated[
         1024,
     ),
 ]
-#: A local program or a webhook that receives the outcome of a run.
+#: A local program or a webhook that receives the outcome of a run. A path has no colon before its first slash, so
+#: that a URL with a password cannot match as a path.
 HookTarget = Annotated[
     str,
     string_constraints(
-        r"^(https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~%+=@:/-]*)?|env:[A-Za-z_][A-Za-z0-9_]*|(file:)?[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,= -]*)?$",
+        r"^(https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~%+=@:/-]*)?|env:[A-Za-z_][A-Za-z0-9_]*"
+        r"|file:[^\p{C}\p{Zl}\p{Zp}]+|([^\p{C}\p{Zl}\p{Zp}:/-][^\p{C}\p{Zl}\p{Zp}:/]*)?(/[^\p{C}\p{Zl}\p{Zp}]*)?)$",
         "a program's path, a URL, env:NAME or file:PATH of a URL, or empty",
         4096,
     ),
@@ -200,7 +202,7 @@ ServiceUrl = Annotated[
         1024,
     ),
 ]
-_ENV_OR_FILE = r"env:[A-Za-z_][A-Za-z0-9_]*|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*"
+_ENV_OR_FILE = r"env:[A-Za-z_][A-Za-z0-9_]*|file:[^\p{C}\p{Zl}\p{Zp}]+"
 SuppliedSecret = Annotated[
     str, string_constraints(f"^({_ENV_OR_FILE})?$", "a reference: env:NAME or file:PATH, or empty", 4096)
 ]
@@ -259,7 +261,7 @@ Table = Annotated[str, string_constraints(rf"^{_IDENTIFIER}\.{_IDENTIFIER}$", "a
 Setting = Annotated[
     str,
     string_constraints(
-        r"^([A-Za-z][A-Za-z0-9_-]{0,63}=[A-Za-z0-9_./:,%+@= -]{0,1000}|wsrep[-_]provider[-_]options=[A-Za-z0-9_.;= ]{0,1000}|file:[\p{L}\p{N}_./~][\p{L}\p{M}\p{N}_./~@%+,:= -]*)$",
+        r"^([A-Za-z][A-Za-z0-9_-]{0,63}=[A-Za-z0-9_./:,%+@= -]{0,1000}|wsrep[-_]provider[-_]options=[A-Za-z0-9_.;= ]{0,1000}|file:[^\p{C}\p{Zl}\p{Zp}]+)$",
         "a setting such as max_connections=500, or file:my.cnf",
         4096,
     ),

@@ -17,6 +17,7 @@ from swarmbook.base.errors import UsageError, WaitTimeout
 from swarmbook.base.external_errors import describe_error, is_external
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.base.secrets import mask, mask_data, resolve
+from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.model.results import RunResult, unknown_effects_flag
 from swarmbook.net.http import limit_responses
@@ -77,7 +78,7 @@ def _resolve_hook(name: str, value: str, home: Path) -> Hook:
             where=str(program),
             wanted="a program",
             seen="not executable" if program.is_file() else "not found",
-            next=f"chmod +x '{program}'" if program.is_file() else f"correct {name}",
+            next=f"chmod +x {shell_quoted(program)}" if program.is_file() else f"correct {name}",
             code=Code.PARAMETERS_WRONG,
         )
     return Hook(name, program=program)

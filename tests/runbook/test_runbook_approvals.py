@@ -135,6 +135,12 @@ def test_outputs_line_ends_and_saving_the_notebook_do_not_void_a_plan():
     assert accepted(plan)
 
 
+def test_a_plan_does_not_hash_a_secret_file_with_quotes_in_its_name():
+    write("""Bob's "token".txt""", "confidential")
+    notebook("pass", parameters="token = " + repr("""file:Bob's "token".txt"""))
+    assert not any("token" in name for name in swarmbook.plan("job.ipynb").files.digests)
+
+
 def test_a_plan_shows_mentioned_code_but_no_secrets_or_data():
     subprocess.run(["git", "init", "-q"], check=True)
     write(".gitignore", "cache/\nlocal.py\n")

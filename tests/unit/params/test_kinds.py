@@ -109,8 +109,10 @@ def check(name: str, value: str) -> None:
     if name == "alter_sql":  # SQL needs quotes, but no terminal control codes
         assert not (accepted(name, value) and set(value) & set("\x00\x1b\x9b\r\u202e"))
     elif accepted(name, value):
-        if _patterns(name) != _patterns("alter_file"):  # a local path may contain any printable character
-            assert not _SPECIAL & set(value), f"{name} takes {value!r}"
+        # A local path may contain any printable character.
+        is_program = name in ("on_finish", "on_failure") and not value.startswith(("http:", "https:", "env:"))
+        if _patterns(name) != _patterns("alter_file") and not is_program:
+            assert not _SPECIAL & set(value.partition("file:")[0]), f"{name} takes {value!r}"
         assert not value.startswith("-"), f"{name} takes an option: {value!r}"
         assert sanitize_text(value) == value and len(value.splitlines()) <= 1, f"{name} takes {value!r}"
         if name in ("mariadb_data_path", "docker_disk"):
@@ -223,3 +225,11 @@ def test_ordinary_user_names_are_accepted(name: str) -> None:
 @pytest.mark.parametrize("path", ["dump (1).sql", "Bob's [old] R&D #2.sql", "(a).sql", "Screen\u202f1.sql"])
 def test_a_local_path_may_contain_any_printable_character(name: str, path: str) -> None:
     assert accepted(name, path)
+    for parameter in ("mariadb_password", "migrate_password", "mariadb_settings", "alert_webhook", "on_failure"):
+        assert accepted(parameter, f"file:{path}"), parameter
+    assert accepted("mariadb_users", f"etl=file:{path}") and accepted("on_failure", path)
+
+
+@pytest.mark.parametrize("url", ["https://ann:tulip@example.com/hook", "https://example.com/?token=1", "ftp://a/b"])
+def test_a_refused_url_is_not_taken_for_a_program(url: str) -> None:
+    assert not accepted("on_failure", url)
