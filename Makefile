@@ -259,6 +259,8 @@ $(BOOK): .python-version pyproject.toml requirements/book.txt
 	@echo "setting up .venv-book"
 	@tools/install.sh $(@D) requirements/book.txt
 	@.venv-book/bin/python $(SELF)
+	@# An editable installation omits the package's data files.
+	@cp swarmbook/record/swarmbook-records.json $(@D)/etc/jupyter/jupyter_server_config.d/
 	@touch $@
 
 $(CRATE): $(READY) tests/unit/ro-crate/requirements.txt

@@ -67,7 +67,7 @@ class DraftRecorder(RunRecorder):
                 target = self.destination / path.relative_to(self.folder)
                 if path.is_file() and not (target.is_file() and target.read_bytes() == path.read_bytes()):
                     copy = Path(staging, str(len(moves)))
-                    write_atomic(copy, path.read_bytes())
+                    write_atomic(copy, path.read_bytes(), mode=0o444 if path.suffix == ".ipynb" else 0o644)
                     moves.append((copy, target))
             # Without its manifest, a half-replaced record is audited as unfinished, and not as altered.
             (self.destination / manifest.FILE).unlink(missing_ok=True)

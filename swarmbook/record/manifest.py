@@ -1,5 +1,6 @@
 """The signed manifest, which holds the hash of every file in a run's folder and of the ledger's last line."""
 
+import contextlib
 import hashlib
 import json
 import re
@@ -102,10 +103,19 @@ def build_manifest(folder: Path, cluster: str, signer: str | None) -> bytes:
     return canonical_json({**header, "files": files, "ledger": {"head": chain.head, "lines": chain.lines}})
 
 
+def _protect_notebooks(folder: Path) -> None:
+    """Make the notebooks read-only, because editors save a notebook when its reader only unfolds a cell."""
+    for name, path in files_to_sign(folder).items():
+        if name.endswith(".ipynb"):
+            with contextlib.suppress(OSError):  # some file systems have no modes
+                path.chmod(path.stat().st_mode & ~0o222)
+
+
 def seal(folder: Path, cluster: str, signing: SigningKey | None) -> str:
     """Write a finished run's manifest, sign it if possible, and return one line that describes the result."""
     unsigned_reason = "no key to sign with"
     try:
+        _protect_notebooks(folder)
         crate.write(from_chain(folder, read_chain((folder / ledger.FILE).read_bytes())), files_to_sign(folder))
         if signing is not None:
             try:

@@ -59,8 +59,7 @@ def _output_html(output: Mapping[str, Any], notebook: str) -> Markup:
         return tag("div", image, class_="output")
     if html or any(map(_INTERACTIVE_TYPE.match, data)):
         link = tag("a", notebook, href=quote(notebook)) if notebook else "the notebook"
-        advice = " to another directory, and open the copy in Jupyter. Saving the original would alter the record."
-        note = muted(join_markup(("This output is interactive. To see it, copy ", link, advice)))
+        note = muted(join_markup(("This output is interactive. To see it, open ", link, " in Jupyter.")))
         return tag("div", clean_html(html), note, class_="output")
     if "application/json" in data:
         return tag("pre", json.dumps(data["application/json"], indent=2, ensure_ascii=False))

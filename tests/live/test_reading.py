@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from swarmbook.model.phases import PHASES
+from swarmbook.record.report import write_report
 
 from .browser import Notebook, browser_page, jupyter_server, skip_reason
 from .conftest import ROOT, SOON_S, environment, until
@@ -61,6 +62,18 @@ def test_parameter_files_and_run_reports_open_in_the_browser(address: str, page:
     page.locator(".cm-content", has_text="cluster").first.wait_for()
     page.goto(address.format(f"lab/tree/{RUN}/report.html") + "&reset")
     page.frame_locator(".jp-HTMLViewer iframe").locator("h1", has_text="Run of lab").wait_for()
+
+
+def test_a_records_notebook_opens_read_only(address: str, page: Any) -> None:
+    page.goto(address.format(f"lab/tree/{RUN}/03_build_swarm.ipynb") + "&reset")
+    page.get_by_text("notebook is read-only").wait_for()
+
+
+def test_no_link_in_a_report_leads_to_an_error(home: Path, address: str, page: Any) -> None:
+    write_report(home / RUN, out=home / "report.html")
+    page.goto(address.format("lab/tree/report.html") + "&reset")
+    frame = page.frame_locator(".jp-HTMLViewer iframe")
+    assert frame.locator("main a").first.evaluate("link => getComputedStyle(link).pointerEvents") == "none"
 
 
 def test_the_terminal_starts_in_the_project_and_finds_swarmbook(home: Path, address: str, page: Any) -> None:

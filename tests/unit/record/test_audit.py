@@ -15,6 +15,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
+from swarmbook.base.files import write_atomic
 from swarmbook.cli import main
 from swarmbook.model.ledger import FILE, Ledger
 from swarmbook.record.audit import Report, audit
@@ -91,6 +92,7 @@ def test_a_flipped_bit_is_detected(run: Path, unsigned: Path, name: str, data: s
     original = path.read_bytes()
     at, bit = data.draw(st.integers(0, len(original) - 1)), data.draw(st.integers(0, 7))
     try:
+        path.chmod(0o644)
         path.write_bytes(original[:at] + bytes([original[at] ^ 1 << bit]) + original[at + 1 :])
         report = audit(path.parent, path.parents[3])
         assert report.exit_code in (1, 2) and report.finding, report
@@ -278,14 +280,14 @@ def test_without_ssh_keygen_only_the_signature_is_left_unchecked(
         (home / name).unlink()
     assert audit(unsigned, home).exit_code == 4
     assert_finding(run, "ssh-keygen", code=3, error=Code.RECORD_NOT_READ)
-    (run / NOTEBOOK).write_text("{}")
+    write_atomic(run / NOTEBOOK, "{}")
     assert_finding(run, NOTEBOOK, "changed")
 
 
 def edit_and_reseal(folder: Path, change: Callable[[dict[str, Any]], None], name: str) -> None:
     data = json.loads((folder / name).read_text())
     change(data)
-    (folder / name).write_text(json.dumps(data))
+    write_atomic(folder / name, json.dumps(data))
     (folder / "manifest.json").write_bytes(build_manifest(folder, "lab", None))
 
 
@@ -376,7 +378,7 @@ def test_the_report_of_a_sealed_run_shows_its_signature(run: Path, tmp_path: Pat
     out = tmp_path / "report.html"
     assert CliRunner().invoke(main, ["report", str(run), "--out", str(out)]).exit_code == 0
     assert "by swarmbook@lab, SHA256:" in out.read_text()
-    (run / NOTEBOOK).write_text("{}")
+    write_atomic(run / NOTEBOOK, "{}")
     assert CliRunner().invoke(main, ["report", str(run), "--out", str(out)]).exit_code == 0
     finding = assert_finding(run, NOTEBOOK, "changed").finding
     assert html.escape(finding) in out.read_text()

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,6 +15,7 @@ from swarmbook import __version__
 from swarmbook.base.codes import Code
 from swarmbook.model.ledger import FILE, read_chain
 from swarmbook.model.results import NotebookRecord
+from swarmbook.record import jupyter_extension
 from swarmbook.record import signing as signing_module
 from swarmbook.record.evidence import RunRecorder, run_context
 from swarmbook.record.manifest import SIGNER_FILE, covered_files, hash_and_size, seal
@@ -286,3 +288,16 @@ def test_a_ledger_that_cannot_be_written_does_not_stop_the_run(cluster: Cluster,
 def test_the_transcript_module_imports_no_heavy_packages() -> None:
     script = "import sys, swarmbook.model.transcript; print([m for m in ('papermill', 'nbclient', 'docker') if m in sys.modules])"
     assert subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout == "[]\n"
+
+
+def test_a_sealed_notebook_is_read_only(cluster: Cluster, recorded: Recorded) -> None:
+    folder = recorded(cluster, signing=SigningKey(cluster))
+    assert {path.stat().st_mode & 0o222 for path in folder.glob("*.ipynb")} == {0}
+
+
+def test_jupyter_opens_a_sealed_record_read_only_even_for_root(cluster: Cluster, recorded: Recorded) -> None:
+    notebook = recorded(cluster, signing=SigningKey(cluster)).relative_to(cluster.root) / "05_verify_swarm.ipynb"
+    contents = SimpleNamespace(root_dir=str(cluster.root), is_writable=lambda path: True)
+    jupyter_extension._load_jupyter_server_extension(SimpleNamespace(contents_manager=contents))
+    assert not contents.is_writable(f"/{notebook}")
+    assert contents.is_writable("notebooks/05_verify_swarm.ipynb")
