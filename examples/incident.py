@@ -160,7 +160,8 @@ def _run_events(book: Book, span: Span) -> list[Event]:
     for run in history(since=days[0], until=days[1]).itertuples():
         if run.cluster == book.cluster.name:
             kind, start = "run" if run.status else "gap", run.started.timestamp()
-            details = (run.notebooks, run.status, run.signer or run.operator, run.reason, f"record {run.integrity}")
+            what = run.changed if run.integrity == "local log" else run.notebooks
+            details = (what, run.status, run.signer or run.operator, run.reason, f"record {run.integrity}")
             events.append(Event(start, start + run.seconds, "runs", kind, ", ".join(filter(None, details))))
     return events
 

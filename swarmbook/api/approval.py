@@ -11,7 +11,7 @@ from swarmbook.base.terminal import say
 from swarmbook.base.text import format_count
 from swarmbook.model.change import Action, Word, typed
 from swarmbook.model.plan import Approval, Plan
-from swarmbook.record.evidence import user
+from swarmbook.record.environment import user
 from swarmbook.render.changes import sentence
 
 _HEADINGS_BY_WORD = {

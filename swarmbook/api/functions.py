@@ -207,6 +207,8 @@ def history(
 ) -> pandas.DataFrame:
     """Audit the recorded runs, and return one row per run, oldest first. A run whose folder is missing also has a row.
 
+    So has each use of a command such as ``ssh``, with ``local log`` in the column ``integrity``.
+
     Args:
         params: List only the runs of this cluster or notebook; by default, all runs of the project.
         since: The first day or month in UTC, such as ``2026-11-15`` or ``2026-11``.

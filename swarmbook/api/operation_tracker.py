@@ -30,7 +30,7 @@ from swarmbook.diagnosis.node_selection import select_nodes
 from swarmbook.diagnosis.settling import settle_choices, settle_restore_target
 from swarmbook.model.phases import PHASES, ROTATIONS, Kind, PhaseId
 from swarmbook.params import Params
-from swarmbook.record.evidence import user
+from swarmbook.record.environment import user
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.phases.rotation import between_stages, postponed_rotations, two_stages
 

@@ -6,6 +6,7 @@ mode and character set, which are not known here.
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Callable
 
@@ -14,6 +15,7 @@ from swarmbook.base.redaction import MASK
 #: A longer statement is cut, because it can only be data.
 _MAX_LENGTH = 3000
 _CUT = "..."
+_MAX_OUTLINED_BYTES = 100_000
 _NAME = r"`(?:[^`]|``)*`"
 _STRING = r"""(?:'(?:[^'\\]|''|\\[^'])*'(?!')|"(?:[^"\\]|""|\\[^"])*"(?!"))"""
 _TYPE = r"\b(?:N?(?:VAR)?CHAR|(?:VAR)?BINARY|(?:TINY|SMALL|MEDIUM|BIG)?INT|DECIMAL|NUMERIC|FLOAT|DOUBLE|BIT|DATETIME|TIME|TIMESTAMP|VECTOR)\([\d, ]{1,9}\)"
@@ -135,6 +137,28 @@ def without_literals(statement: str) -> str:
         return token["account"] or token["kept"] or "?"
 
     return _ROW_VALUES.sub(r"\1(...)", _rewritten(statement, replace)).strip()
+
+
+def outline(script: bytes) -> str:
+    """List the statements at the beginning of a script, without values, passwords and immediate repeats.
+
+    Example:
+        >>> outline(b"INSERT INTO t VALUES ('a;b'); INSERT INTO t VALUES (2); DROP TABLE t;")
+        'INSERT INTO t VALUES (...); DROP TABLE t'
+    """
+    text = script[:_MAX_OUTLINED_BYTES].decode(errors="replace")
+    ends = []
+    for token in re.finditer(f"{_TOKEN.pattern}|;", text, _TOKEN.flags):
+        if token["unclear"]:
+            break
+        if token[0] == ";":
+            ends.append(token.start())
+    statements = (text[start + 1 : end] for start, end in itertools.pairwise([-1, *ends, len(text)]))
+    masked = filter(None, (without_literals(without_credentials(statement)) for statement in statements))
+    listed = [statement for statement, _ in itertools.groupby(masked)]
+    if len(script) > _MAX_OUTLINED_BYTES:
+        listed.append(f"{_CUT} ({len(script):,} bytes in all)")
+    return "; ".join(listed)
 
 
 def without_names(statement: str) -> str:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -50,6 +51,7 @@ from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.components.galera.deployed_choices import with_kit_choices
 lazy from swarmbook.phases.restore.step import plan_replay, unreachable_target_error
+lazy from swarmbook.record.access_log import record_access
 
 _FILE_PATH = click.Path(dir_okay=False, path_type=Path)
 _kit_argument = click.argument("file", type=_FILE_PATH, metavar="KIT")
@@ -86,6 +88,8 @@ def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: 
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):
         kits.export_kit(params, repository_address(book), recipients, out)
+        arguments = [word for recipient in recipients for word in ("--to", recipient)]
+        record_access(book.cluster, "export-kit", shlex.join([*arguments, "--out", str(out)]))
     say(json.dumps({"kit": str(out)}) if as_json else f"wrote {out}; store it away from this computer")
 
 
@@ -100,7 +104,11 @@ def import_kit(file: Path, identity: Path, as_json: bool) -> None:
     into the current project. If there is no project, it creates one in the current directory. An existing cluster
     directory is never overwritten.
     """
-    params = _unpack(kits.read_kit(file, identity), ())
+    kit = kits.read_kit(file, identity)
+    params = _unpack(kit, ())
+    record_access(
+        Cluster(kit.parameters["cluster"]), "import-kit", shlex.join([str(file), "--identity", str(identity)])
+    )
     say(json.dumps({"params": params}) if as_json else f"next: swarmbook status {shell_quoted(params)}")
 
 

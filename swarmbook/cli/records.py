@@ -21,7 +21,7 @@ lazy from swarmbook.record.diff import compare_folders
 lazy from swarmbook.record.index import write_index
 lazy from swarmbook.record.manifest import FILE
 lazy from swarmbook.record.mismatch import EXIT_UNTRUSTED
-lazy from swarmbook.record.past_runs import VERIFIED, read_past_runs
+lazy from swarmbook.record.past_runs import read_past_runs
 lazy from swarmbook.record.past_runs_table import past_runs_csv, past_runs_html, past_runs_table
 lazy from swarmbook.record.report import write_report
 lazy from swarmbook.record.runs import RUN_FOLDER_NAME, list_run_folders
@@ -191,8 +191,8 @@ def diff(before: Path, after: Path, as_json: bool) -> None:
 def history(since: str, until: str, allowed_signers: str | None, runs: str, out: Path | None, as_json: bool) -> None:
     """Show what changed, who approved it and why.
 
-    Lists the runs of all clusters and notebooks in the project, and audits each record. Exits with code 1 unless every
-    listed record is verified.
+    Lists the runs of all clusters and notebooks in the project, and audits each record. Also lists who used `sql --root`,
+    `ssh`, `scp`, `export-kit` and `import-kit`. Exits with code 1 unless every run's record is verified.
     """
     if out is not None and out.suffix.lower() not in (".csv", ".html"):
         raise UsageError("the output format is unknown", where=str(out), next="use a name that ends in .csv or .html")
@@ -209,7 +209,7 @@ def history(since: str, until: str, allowed_signers: str | None, runs: str, out:
             if entries
             else f"no runs in {home() / 'runs'} {period}".strip()
         )
-    unverified = [entry for entry in entries if entry.integrity != VERIFIED]
+    unverified = [entry for entry in entries if entry.is_suspect]
     for entry in unverified:
         say(f"{os.path.relpath(entry.folder)}: {entry.finding}", err=True)
     sys.exit(1 if unverified else 0)

@@ -8,6 +8,7 @@ import click
 lazy import pymysql
 
 from swarmbook.base.errors import UsageError, WaitTimeout
+from swarmbook.base.sql_text import outline
 from swarmbook.base.terminal import write_data
 from swarmbook.cli.common import (
     example,
@@ -24,6 +25,7 @@ from swarmbook.cli.status import exec_openssh
 from swarmbook.params import Params
 lazy from swarmbook.components.galera.client import Client
 lazy from swarmbook.components.sql.splitting import for_client, with_original_line_ends
+lazy from swarmbook.record.access_log import record_access
 
 #: The input is held in the member's memory while it runs.
 _MAX_INPUT_BYTES = 16 << 20
@@ -59,6 +61,9 @@ def sql(params: Params, statement: str | None, member: str | None, root: bool, a
     statements = b"" if interactive else _read_statements(statement)
     with open_book(params) if member else open_book_on_responding_nodes(params) as book:
         client = Client(book, member, root=root)
+        if root:
+            where = f"--member {member} " if member else ""
+            record_access(book.cluster, "sql --root", where + ("(prompt)" if interactive else outline(statements)))
         if interactive:
             exec_openssh(client.prepare_prompt())
         elif as_json:

@@ -41,6 +41,7 @@ lazy from swarmbook.model.corrections import describe_modes
 lazy from swarmbook.params import phase_params
 lazy from swarmbook.params.groups import parameters_by_topic
 lazy from swarmbook.phases import certificates
+lazy from swarmbook.record.access_log import record_access
 lazy from swarmbook.record.runs import create_run_folder
 
 
@@ -264,6 +265,7 @@ def ssh(node: str, command: tuple[str, ...], cluster: str | None, sudo: bool = F
     """Log in to a node, or run a command on it."""
     selected = select_cluster(cluster, node)
     target = find_node(selected, node)
+    record_access(selected, "ssh", " ".join([*(["--sudo"] if sudo else []), target.name, *command]))
     terminal = []
     if sudo and target.user != "root":
         terminal = [] if command else ["-t"]
@@ -303,7 +305,9 @@ def scp(arguments: tuple[str, ...], cluster: str | None) -> None:
     Write a remote path as NODE:PATH.
     """
     node = next((path.partition(":")[0] for path in arguments if ":" in path), "")
-    exec_openssh(["scp", "-F", str(select_cluster(cluster, node).ssh_config), *arguments])
+    selected = select_cluster(cluster, node)
+    record_access(selected, "scp", shlex.join(arguments))
+    exec_openssh(["scp", "-F", str(selected.ssh_config), *arguments])
 
 
 def exec_openssh(command: list[str]) -> None:

@@ -1,7 +1,9 @@
-"""Record a run's Python environment as a bill of materials."""
+"""Describe a run's environment: its user, and its Python packages as a bill of materials."""
 
 import json
+import os
 import platform
+import pwd
 import sys
 from importlib import metadata
 
@@ -34,3 +36,12 @@ def _packages(import_path: list[str]) -> list[Component]:
         if head.get("Name") and head.get("Version"):
             components.append(Component.python(head["Name"], head["Version"]))
     return components
+
+
+def user() -> str:
+    """Return the current user's name, or the numeric ID if it has no name."""
+    try:
+        return pwd.getpwuid(os.getuid()).pw_name
+    except KeyError:
+        # The user ID has no passwd entry, as in a container that runs with an arbitrary user ID.
+        return str(os.getuid())

@@ -5,7 +5,6 @@ import hashlib
 import json
 import os
 import platform
-import pwd
 import re
 import shlex
 import socket
@@ -31,6 +30,7 @@ from swarmbook.model.results import SentRequest, sent_requests, unknown_effects_
 from swarmbook.record import environment
 from swarmbook.record.approval_file import SignedApproval
 from swarmbook.record.chain import attribution, links_to_earlier_runs
+from swarmbook.record.environment import user
 from swarmbook.record.journal import Journal
 from swarmbook.record.kernel_report import KernelReport
 from swarmbook.record.manifest import seal
@@ -56,15 +56,6 @@ def run_context(root: Path) -> dict[str, Any]:
         "platform": platform.platform(),
         "packages": _dependency_versions(),
     }
-
-
-def user() -> str:
-    """Return the current user's name, or the numeric ID if it has no name."""
-    try:
-        return pwd.getpwuid(os.getuid()).pw_name
-    except KeyError:
-        # The user ID has no passwd entry, as in a container that runs with an arbitrary user ID.
-        return str(os.getuid())
 
 
 def _git_state(root: Path) -> dict[str, Any] | None:

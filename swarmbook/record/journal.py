@@ -39,6 +39,11 @@ class Journal:
         """The file of trusted keys: those that signed runs on this computer, and those from ``audit --remember``."""
         return self.folder / "allowed_signers"
 
+    @property
+    def access_log(self) -> Path:
+        """The log of commands that run no notebook."""
+        return self.folder / "access.jsonl"
+
     def _create_folder(self) -> None:
         self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         self.folder.parent.chmod(0o700)
@@ -70,14 +75,21 @@ class Journal:
     def append_head(self, run: str, head: str) -> None:
         """Append the current hash of a run's last ledger line. Write errors are ignored, so that the run continues."""
         with contextlib.suppress(OSError):
-            self._create_folder()
-            file = os.open(self._file, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
-            try:
-                # Start with a newline, in case a full disk has truncated the previous entry.
-                os.write(file, b"\n" + json.dumps({"run": run, "head": head}).encode() + b"\n")
-                sync_data(file)
-            finally:
-                os.close(file)
+            self._append(self._file, {"run": run, "head": head})
+
+    def append_access(self, entry: Mapping[str, str]) -> None:
+        """Append an entry to :attr:`access_log`."""
+        self._append(self.access_log, entry)
+
+    def _append(self, path: Path, entry: Mapping[str, str]) -> None:
+        self._create_folder()
+        file = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+        try:
+            # Start with a newline, in case a full disk has truncated the previous entry.
+            os.write(file, b"\n" + json.dumps(entry).encode() + b"\n")
+            sync_data(file)
+        finally:
+            os.close(file)
 
     def heads(self) -> Mapping[str, str]:
         """Return the last recorded ledger hash of each run, in the order in which the runs began."""

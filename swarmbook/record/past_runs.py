@@ -15,6 +15,7 @@ from swarmbook.model import states
 from swarmbook.model.plan import FILE as PLAN_FILE
 from swarmbook.model.record import Record
 from swarmbook.model.results import count_requests
+from swarmbook.record.access_log import read_accesses
 from swarmbook.record.approval_file import read_approval
 from swarmbook.record.approvals import first_uses, recorded_approvals
 from swarmbook.record.audit import Report, audit_and_read
@@ -32,6 +33,8 @@ VERIFIED = "verified"
 MISSING = "MISSING"
 ALTERED = "ALTERED"
 UNFINISHED = "unfinished"
+#: A command that runs no notebook has only an entry in the unsigned local log.
+LOGGED = "local log"
 NOT_STORED = "NOT IN STORE"
 _INTEGRITY_BY_CODE = {
     "": VERIFIED,
@@ -48,7 +51,9 @@ _INTEGRITY_BY_CODE = {
 
 @dataclass(frozen=True)
 class Entry:
-    """One run in the history. Unless ``integrity`` is ``verified``, the other fields come from an unverified record.
+    """One run or logged command in the history.
+
+    Unless ``integrity`` is ``verified``, the other fields come from an unverified record.
 
     Args:
         operator: The login that started the run, as USER@HOST.
@@ -81,11 +86,16 @@ class Entry:
     report: str = ""
     requests: int = 0
 
+    @property
+    def is_suspect(self) -> bool:
+        """Whether the entry should have a verified record, and has none."""
+        return self.integrity not in (VERIFIED, LOGGED)
+
 
 def read_past_runs(
     root: Path, cluster: str = "", since: str = "", until: str = "", signers: str | None = None, store: str = ""
 ) -> list[Entry]:
-    """Audit the runs between two days or months, inclusive, and return them in order.
+    """Audit the runs between two days or months, inclusive, and return them in order with the logged commands.
 
     With ``store``, also audit the runs at that address.
 
@@ -108,7 +118,31 @@ def read_past_runs(
         address = store.rstrip("/") if is_store_url(store) else f"file://{Path(store).absolute()}"
         stored = _stored_entries(address, cluster=cluster, root=root, signers=signers, in_period=in_period)
         entries = _merge(entries, stored, address)
-    return sorted(entries, key=lambda entry: (run_order(entry.folder.name), entry.started))
+    for name in [cluster] if cluster else sorted(names):
+        entries += [entry for entry in _logged_entries(root, name) if in_period(f"{entry.started:%Y-%m-%d}")]
+    return sorted(entries, key=_position)
+
+
+def _position(entry: Entry) -> tuple[tuple[str, int], datetime]:
+    name = f"{entry.started:%Y-%m-%dT%H-%M-%SZ}" if entry.integrity == LOGGED else entry.folder.name
+    return run_order(name), entry.started
+
+
+def _logged_entries(root: Path, cluster: str) -> Iterator[Entry]:
+    try:
+        journal = Journal(root, cluster)
+    except ValueError:  # the directory's name is not a valid cluster name
+        return
+    for access in read_accesses(journal):
+        yield Entry(
+            access.started,
+            operator=access.operator,
+            status="started",
+            folder=journal.access_log,
+            cluster=cluster,
+            changed=f"{access.command} {access.detail}".strip(),
+            integrity=LOGGED,
+        )
 
 
 def _check_date(text: str) -> None:

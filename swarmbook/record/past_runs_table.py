@@ -13,7 +13,7 @@ from swarmbook.base.markup import tag
 from swarmbook.base.text import format_count
 from swarmbook.model.checks import Table
 from swarmbook.record import page
-from swarmbook.record.past_runs import VERIFIED, Entry
+from swarmbook.record.past_runs import LOGGED, Entry
 from swarmbook.record.store import is_store_url
 
 
@@ -39,7 +39,8 @@ def past_runs_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
             result += f", {format_count(entry.warnings, 'warning')}"
         changes = entry.changed
         if brief and len(changes) > 80:
-            changes = f"{changes[:60]}... ({(entry.changes or 0) + entry.requests} in all)"
+            total = f"({(entry.changes or 0) + entry.requests} in all)"
+            changes = f"{changes[:77]}..." if entry.integrity == LOGGED else f"{changes[:60]}... {total}"
         row = [
             f"{entry.started:%Y-%m-%d %H:%M:%S}",
             entry.cluster,
@@ -51,7 +52,7 @@ def past_runs_table(entries: Sequence[Entry], *, brief: bool = False) -> Table:
             changes,
             entry.integrity,
             entry.finding,
-            entry.folder.name,
+            "" if entry.integrity == LOGGED else entry.folder.name,
         ]
         rows.append(row)
     return Table(columns[:-2], [row[:-2] for row in rows]) if brief else Table(columns, rows)
@@ -76,16 +77,16 @@ def past_runs_html(entries: Sequence[Entry], period: str, folder: Path) -> str:
     for entry, (time, name, notebooks, *middle, changes, integrity, finding, _) in zip(
         entries, past_runs_table(entries).rows
     ):
-        good = entry.integrity == VERIFIED
+        good = not entry.is_suspect
         listed = page.collapsible(_count_changes(entry), "", changes, printed=True) if len(changes) > 300 else changes
-        state = tag("div", page.result_badge(good, integrity), page.muted(finding) if finding else "")
+        badge = integrity if entry.integrity == LOGGED else page.result_badge(good, integrity)
+        state = tag("div", badge, page.muted(finding) if finding else "")
         link = tag("a", time, href=_report_url(entry.report, folder)) if entry.report else time
         rows.append(("" if good else "bad", [link, f"{name}: {notebooks}".rstrip(": "), *middle, listed, state]))
     columns = ("time (UTC)", "notebooks", "operator", "approver", "reason", "result", "changes", "record")
-    bad = sum(entry.integrity != VERIFIED for entry in entries)
-    summary = (
-        f"{format_count(len(entries), 'run')}, {bad} not verified. Audited on {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
-    )
+    runs = sum(entry.integrity != LOGGED for entry in entries)
+    bad = sum(entry.is_suspect for entry in entries)
+    summary = f"{format_count(runs, 'run')}, {bad} not verified. Audited on {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
     title = f"History of runs {period}".strip()
     return page.html_page(title, tag("main", tag("h1", title), tag("p", summary), page.table(columns, rows)))
 

@@ -158,3 +158,12 @@ def test_several_recipient_keys_in_one_argument_can_each_decrypt_the_kit(kit, mo
     keys = "".join((kit.parent / f"{name}.pub").read_text() for name in ("alice", "stranger"))
     assert swarmbook("export-kit", "prod.yaml", "--to", keys, "--out", kit).exit_code == 0
     assert read_kit(kit, kit.parent / "stranger").parameters["cluster"] == "prod"
+
+
+def test_the_history_shows_who_exported_and_imported_a_kit(kit, move_to):
+    exported = swarmbook("history")
+    assert exported.exit_code == 0 and "export-kit --to" in exported.output
+    move_to("colleague")
+    swarmbook("import-kit", kit, "-i", kit.parent / "alice")
+    imported = swarmbook("history")
+    assert imported.exit_code == 0 and "import-kit" in imported.output

@@ -17,6 +17,7 @@ def ssh_arguments(monkeypatch: pytest.MonkeyPatch, provider: str, command: tuple
     called: list[list[str]] = []
     cluster = SimpleNamespace(ssh_config="config", provider=provider, nodes=[SimpleNamespace(name="sw2")])
     monkeypatch.setattr(status, "select_cluster", lambda name, node: cluster)
+    monkeypatch.setattr(status, "record_access", lambda *entry: None)
     monkeypatch.setattr(sys, "stdin", SimpleNamespace(isatty=lambda: tty))
     monkeypatch.setattr(os, "execvp", lambda program, words: called.append(words))
     assert status.ssh.callback

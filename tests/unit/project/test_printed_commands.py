@@ -144,6 +144,7 @@ def test_ssh_passes_options_to_the_remote_command(
 ) -> None:
     called: list[list[str]] = []
     nodes = [SimpleNamespace(name="sw1")]
+    monkeypatch.setattr("swarmbook.cli.status.record_access", lambda *entry: None)
     monkeypatch.setattr(status, "select_cluster", lambda name, node: SimpleNamespace(ssh_config=name, nodes=nodes))
     monkeypatch.setattr(os, "execvp", lambda program, words: called.append(words))
     assert CliRunner().invoke(main, ["ssh", *line.split()]).exit_code == 0
