@@ -28,7 +28,7 @@ processes.log(f"exit code {running.stop_server()}")
 
 def test_the_supervisor_copies_the_whole_log_without_passwords():
     require_linux()
-    other = "2027-01-04 10:00:01 0 [Note] WSREP: caf\xe9 'sw2'\n".encode("latin-1") * 2000 + b"last words"
+    other = "2027-01-04 10:00:01 0 [Note] WSREP: \xe9\xff 'sw2'\n".encode("latin-1") * 2000 + b"last words"
     environment = {**os.environ, "LOG": os.fsdecode(FAILED.encode() + other)}
     log = subprocess.run([sys.executable, "-c", SUPERVISOR], env=environment, capture_output=True, check=True).stderr
     assert b"zebra" not in log
