@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import secrets
 import subprocess
 import time
@@ -16,13 +17,18 @@ from swarmbook.base.secrets import Secret
 from swarmbook.components.backup.append_only import APPEND_ONLY, protection_status
 from swarmbook.components.backup.restic import Restic
 
-from .conftest import free_ports, until
+from .conftest import ROOT, free_ports, until
 from .receivers import outside_address, server
 
 pytestmark = pytest.mark.long
 KEYS = {name: secrets.token_hex(16) for name in ("operator", "nodes")}
-#: The permissions that docs/backup.md#scheduled-backups gives the nodes.
-ALLOWED = ["ListBucket", "GetBucketLocation", "GetBucketVersioning", "GetObject", "PutObject", "DeleteObject"]
+SEAWEEDFS_PRINCIPAL = "arn:aws:iam::*:user/nodes"
+
+
+def policy_of_the_manual(bucket):
+    (policy,) = re.findall(r"```json\n(.*?)```", (ROOT / "docs" / "s3.md").read_text(), re.DOTALL)
+    # SeaweedFS has no account IDs, and requires a string as the principal.
+    return re.sub(r'\{"AWS": .*?\}', f'"{SEAWEEDFS_PRINCIPAL}"', policy).replace("example-backups", bucket)
 
 
 def client(url, name):
@@ -53,15 +59,7 @@ def s3(docker_engine, tmp_path_factory):
             operator = client(url, "operator")
             for bucket in ("versioned", "plain"):
                 operator.create_bucket(Bucket=bucket)
-                statement = {
-                    "Effect": "Allow", "Principal": "arn:aws:iam::*:user/nodes",
-                    "Action": [f"s3:{action}" for action in ALLOWED],
-                    "Resource": [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"],
-                }  # fmt: skip
-                denied = {**statement, "Effect": "Deny", "Action": ["s3:DeleteObjectVersion", "s3:PutBucketVersioning"]}
-                operator.put_bucket_policy(
-                    Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement, denied]})
-                )
+                operator.put_bucket_policy(Bucket=bucket, Policy=policy_of_the_manual(bucket))
             operator.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
             yield SimpleNamespace(url=url, folder=folder)
 
