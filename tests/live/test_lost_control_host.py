@@ -22,7 +22,16 @@ def test_a_lost_control_host_is_locked_out(make_lab, tmp_path):
         return lab.swarmbook("ssh", NODE, "true", env=env).code == 0
 
     def opens_with_the_lost_password(repository):
-        command = ["restic", "--no-cache", "-r", repository, "-p", str(lost / "secrets/backup-password"), "cat", "config"]
+        command = [
+            "restic",
+            "--no-cache",
+            "-r",
+            repository,
+            "-p",
+            str(lost / "secrets/backup-password"),
+            "cat",
+            "config",
+        ]
         return lab.call(command).code == 0
 
     assert logs_in_with_the_lost_key() and opens_with_the_lost_password(f"backups/{lab.name}")

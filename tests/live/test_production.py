@@ -113,6 +113,7 @@ def kill_node(lab, outside, victim):
     lab.docker.api.kill(lab.machine(victim).container)
     until(lambda: any(labels["severity"] == "page" for labels in alerts_at(outside, "/page")), pause=1, why="no page")
     until(lambda: any("[firing]" in message["Subject"] for message in outside.mail.received), why="no email")
+    assert not any(" PARAMS" in message.as_string() for message in outside.mail.received)
     return [node for node in NODES if node != victim]
 
 

@@ -33,7 +33,7 @@ from swarmbook.model.checks import Check, CheckTable, Table, equal
 from swarmbook.model.node import Node
 from swarmbook.model.transcript import folded
 from swarmbook.params import Params
-from swarmbook.phases.provision.kept_password import KeptPassword, passwords_to_keep, remaining_backups
+from swarmbook.phases.provision.kept_password import passwords_to_keep
 from swarmbook.providers import costs_money, provider_for
 from swarmbook.providers.base import Found, NetworkPlanner, Provider
 from swarmbook.providers.generic.keys import key_checks
@@ -385,10 +385,6 @@ def _removable_resources(book: Book) -> tuple[str, ...]:
     return (*resources, *saved_data, *_describe_folder(book))
 
 
-def _kept_passwords(book: Book) -> list[KeptPassword]:
-    return passwords_to_keep(book.cluster) if remaining_backups(book.cluster, book.params) else []
-
-
 def _describe_folder(book: Book) -> list[str]:
     """Describe the cluster's folder, unless it holds only this command's lock.
 
@@ -399,10 +395,7 @@ def _describe_folder(book: Book) -> list[str]:
     if not kept:
         return []
     thing = f"folder {folder} with the cluster's keys, certificates and secrets"
-    if files := [str(password.target) for password in _kept_passwords(book)]:
-        places = ", ".join(remaining_backups(book.cluster, book.params))
-        thing += f"; the password of the backups in {places} is kept as {', '.join(files)}"
-    return [thing]
+    return ["; ".join([thing, *map(str, passwords_to_keep(book.cluster, book.params))])]
 
 
 class CancelMachines(Step[tuple[str, ...], None]):
@@ -440,7 +433,7 @@ class CancelMachines(Step[tuple[str, ...], None]):
                 seen="\n".join(unapproved),
                 next="to review and approve the complete list: swarmbook cancel PARAMS",
             )
-        for password in _kept_passwords(book):
+        for password in passwords_to_keep(book.cluster, book.params):
             password.save()
         provider_for(book).destroy()
         book.close()

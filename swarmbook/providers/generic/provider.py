@@ -392,7 +392,7 @@ class GenericProvider(Provider):
         except (HostUnreachable, WaitTimeout) as error:
             folder = self._book.cluster.folder
             error.next = (
-                f"start the host; if it is permanently lost, copy {folder}/secrets/backup-password to keep any backups "
+                f"start the host; if it is permanently lost, copy {folder}/secrets/*backup-password to keep any backups "
                 f"readable, and then: rm -r {folder}"
             )
             raise

@@ -42,11 +42,16 @@ def test_the_password_of_a_used_repository_is_kept_and_named(cluster):
     assert not cluster.folder.exists()
 
 
-@pytest.mark.parametrize("params", [{"backup_repository": "sftp:nas:/srv"}, {"provider": "generic"}])
-def test_the_password_is_kept_if_unrecorded_backups_may_remain(cluster, params):
+def test_the_password_is_kept_if_unrecorded_backups_may_remain(cluster):
     password = cluster.secret(PASSWORD).reveal()
-    cancel(**params)
+    cancel(backup_repository="sftp:nas:/srv")
     assert kept(cluster) == {"lab": password}
+
+
+def test_the_nodes_password_is_kept_for_hosts_that_keep_their_disks(cluster):
+    password = cluster.secret("node-backup-password").reveal()
+    assert "lab.nodes" in cancel(provider="generic")
+    assert kept(cluster) == {"lab.nodes": password}
 
 
 def test_a_kept_password_is_never_overwritten(cluster):
@@ -63,6 +68,7 @@ def test_a_kept_password_is_never_overwritten(cluster):
 
 def test_a_lab_with_backups_only_on_its_nodes_leaves_nothing(cluster):
     cluster.secret(PASSWORD)
+    cluster.secret("node-backup-password")
     assert "kept" not in cancel()
     assert [path.name for path in (cluster.root / "clusters").iterdir()] == [".gitignore"]
 
