@@ -19,6 +19,7 @@ from swarmbook.components.backup.archiver import ArchiveRun
 from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, empty_tar, index_file
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
 from swarmbook.components.backup.relay_log import RelayLog, _require_continuity
+from swarmbook.components.backup.replay_events import adapt_for_replay
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import (
     Segment,
@@ -179,7 +180,8 @@ def test_a_relay_log_holds_each_transaction_of_overlapping_segments_once() -> No
     second = segment((5, 10), since=NOW, id="second")
     relay = relay_log(ReplayRange(first, 4, 6), ReplayRange(second, 6, 7))
     assert not relay.has_transactions
-    assert b"".join(relay.chunks()) == log(transaction(5), transaction(6), FORMAT, FORMAT, transaction(7, 103))
+    expected = log(transaction(5), transaction(6), FORMAT, FORMAT, transaction(7, 103))
+    assert b"".join(relay.chunks()) == expected[:4] + b"".join(adapt_for_replay([expected[4:]]))
     assert relay.has_transactions and relay.end.gtid == "7-7-7"
 
 
