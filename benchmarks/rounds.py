@@ -57,6 +57,9 @@ class IdleScheduler(scheduler.Scheduler):
     def _position(self) -> BinlogPosition:
         return BinlogPosition(True, _CLUSTER_UUID, "7-7", 1, now=int(time.time()))
 
+    def _purge_archived_logs(self, *_: object) -> None:
+        pass
+
     def _any_scheduler_busy(self) -> bool:
         return False
 

@@ -36,7 +36,7 @@ mariadb_password: generate
 
 # To list what else production requires: swarmbook verify params/softlayer.yaml --production
 
-# Backups that run inside the cluster. They require an append-only repository; see docs/backup.md#scheduled-backups.
+# Send the scheduled backups outside the cluster. This requires an append-only repository; see docs/backup.md#scheduled-backups.
 # with_backups: true
 # backup_repository: sftp:backup@nas.example:/srv/restic/prod
 # backup_node_repository: rest:https://nas.example:8000/prod/

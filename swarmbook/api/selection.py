@@ -20,6 +20,7 @@ from swarmbook.record.resume import ResumableRun, read_run_to_resume
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.book.notebook_plan import build_review, shows_same_run
 lazy from swarmbook.book.pinned_files import require_pinned_files
+lazy from swarmbook.components.backup.services import backup_stack
 lazy from swarmbook.components.galera.deployed_choices import with_deployed_choices
 lazy from swarmbook.components.galera.members import monitoring_stack
 lazy from swarmbook.components.swarm.stack import saved_file
@@ -73,7 +74,7 @@ def for_command(command: str, params: Params) -> tuple[Params, list[str]]:
     if command == "rebuild":
         params = params.model_copy(update={"undo_packages": "never"})
     # A restore must succeed even if the repository is full or read-only.
-    if command == "restore" and params.with_backups:
+    if command == "restore" and params.schedules_backups():
         params = params.model_copy(update={"backup_required": False})
     numbers = with_services(COMMAND_NOTEBOOKS[command], params)
     return params, adapt_to_skipped_nodes(numbers, params) if command == "restore" else numbers
@@ -108,7 +109,9 @@ def with_services(numbers: Iterable[str], params: Params) -> list[str]:
     """Append the notebooks of monitoring and scheduled backups, if the parameters enable them."""
     enabled = {
         PhaseId.MONITORING: params.with_watch,
-        PhaseId.SCHEDULED_BACKUPS: params.with_backups,
+        # With `with_backups: false`, the notebook removes the schedulers.
+        PhaseId.SCHEDULED_BACKUPS: params.schedules_backups()
+        or saved_file(Cluster(params.cluster), backup_stack(params)).exists(),
     }
     return [*numbers, *(number for number, on in enabled.items() if on)]
 

@@ -187,6 +187,7 @@ class Code(StrEnum):
     EVENTS_NOT_RUNNING = "events-not-running"
     NO_WRITER = "no-writer"
     BACKUP_FAILED = "backup-failed"
+    BACKUPS_FAILING = "backups-failing"
     MOMENT_BEHIND_GAP = "moment-behind-gap"
     MOMENT_OUTSIDE = "moment-outside"
     RESTIC_NOT_HERE = "restic-not-here"

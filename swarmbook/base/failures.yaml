@@ -674,6 +674,18 @@ binlogs-purged:
     Then enlarge the disk, delete data, or lower `mariadb_binlog_days`. With scheduled backups, `mariadb_binlog_max_mb` purges archived logs earlier.
   test: tests/live/test_binlog_space.py::test_binary_logs_do_not_fill_the_disk
 
+backups-failing:
+  title: Scheduled backups are failing
+  codes: [backups-failing]
+  means: A scheduler has failed twice in a row to store a backup or the binary logs, or cannot read a snapshot. The message gives the cause. Recent commits may not be restorable.
+  fix: |
+    If the disk is below its reserve, free some space on that node, or send the backups to `backup_repository`. The scheduler has already removed all but its latest backup.
+
+    If a node's own repository is damaged or has another password, move the contents of the folder `backups` beside its data directory elsewhere. The scheduler then starts a new repository. For `backup_repository`, repair its server or the nodes' login.
+
+    Then run `swarmbook run PARAMS --only 11`.
+  test: tests/live/test_node_backups.py::test_backups_stop_before_they_fill_the_disk
+
 cached-sequence:
   title: A sequence has a cache
   codes: [cached-sequence]

@@ -443,4 +443,6 @@ def _advice_for_failed_checks(number: str) -> str:
     # Do not suggest repeating a read-only notebook, because the same checks would fail again.
     if phase.only_verifies:
         return f"swarmbook run PARAMS, which fixes what it can; {notebook} only checks"
+    if phase.prints_results:  # `run` cannot start at such a notebook
+        return f"review the step's commands and output in {notebook}"
     return f"review the step's commands and output in {notebook}; then: swarmbook run PARAMS --from {number}"

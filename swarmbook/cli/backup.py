@@ -31,8 +31,10 @@ from swarmbook.model.pitr import format_time, parse_target
 from swarmbook.params import Params, params_from_record
 lazy from swarmbook.book.book import Book
 lazy from swarmbook.book.missing_nodes import skip_missing_nodes
-lazy from swarmbook.components.backup.repository import contents_of, repository_of
-lazy from swarmbook.phases.backup import archived, find_statements
+lazy from swarmbook.components.backup.archiving import archived
+lazy from swarmbook.components.backup.finding import containing, find_statements, segments_in
+lazy from swarmbook.components.backup.locations import list_locations
+lazy from swarmbook.phases.restore.target import collect_logs
 lazy from swarmbook.runner.hooks import resolve_hooks
 lazy from swarmbook.runner.repeated import report_if_changed
 
@@ -52,8 +54,8 @@ _ARCHIVE_TIMEOUT_S = 50
 @click.option(
     "--maintain",
     is_flag=True,
-    help="Check the repository instead of taking a backup. If backups are scheduled (with_backups), also remove the "
-    "expired backups.",
+    help="Check the repository instead of taking a backup. If the schedulers use that repository, also remove "
+    "the expired backups.",
 )
 @record_options
 @json_option
@@ -145,8 +147,9 @@ def archive(params: Params, as_json: bool) -> None:
 def find_statement(params: Params, text: str, since: str | None, limit: int, owner: str | None, as_json: bool) -> None:
     """Find a statement in the archived binary logs.
 
-    Searches for statements that contain TEXT, newest first, ignoring case and backticks. For each match, prints the
-    command that restores everything before the statement's transaction. The cluster does not have to be running.
+    Collects the members' newest logs, and searches for statements that contain TEXT, newest first, ignoring case and
+    backticks. For each match, prints the commands that bring back what it dropped, and that restore everything before
+    its transaction. The members do not have to be running.
 
     Exits with code 1 if no statement matches.
     """
@@ -162,13 +165,17 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
             next="swarmbook find-statement PARAMS TEXT --since 2026-11-28T14:03:07Z",
         )
     register_secrets(params)
-    book = Book(PhaseId.RESTORE, params)
     owner = owner or params.restore_cluster
+    book = Book(PhaseId.RESTORE, params.model_copy(update={"restore_cluster": owner}))
     try:
-        contents = contents_of(book, required=True)
+        if book.cluster.exists():
+            skip_missing_nodes(book)
+        collect_logs(book)
         database_id = f"{owner or params.cluster}/{params.mariadb_cluster_name}"
-        segments = [segment for segment in contents.segments if segment.owner == database_id] if contents else []
-        statements = list(find_statements(repository_of(book), segments, text, most=limit, since=start))
+        locations = list_locations(book, database_id, None)
+        for error in locations.errors.values():
+            say(f"warning: {error.where} was not searched completely: {error.what}", err=True)
+        statements = list(find_statements(segments_in(locations, database_id), containing(text), limit, start))
     finally:
         book.close()
     file = shell_quoted(current_file())
@@ -182,12 +189,15 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     else:
         for statement in statements:
             say(f"{format_time(statement.started)}, GTID {statement.gtid}: {statement.statement}")
-            say(f"  to restore the point before it: swarmbook restore {file}{of} --to {statement.before}")
+            restore = f"swarmbook restore {file}{of}"
+            for database, table in statement.dropped:
+                part = shell_quoted(f"{database}.{table}" if table else database)
+                say(
+                    f"  to bring {part} back: {restore} --only {part} --into {shell_quoted(database)} --to {statement.before}"
+                )
+            say(f"  to rewind every table to the point before it: {restore} --to {statement.before}")
     if not statements:
-        say(
-            f"No archived statement of {database_id} matches. To add recent commits, run: swarmbook archive {file}",
-            err=True,
-        )
+        say(f"No archived statement of {database_id} matches.", err=True)
         sys.exit(1)
 
 
@@ -197,7 +207,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
 @click.option(
     "--snapshot",
     metavar="ID",
-    help="Snapshot to restore.  [default: the restore_snapshot parameter, or the latest snapshot]",
+    help="Restore only this backup, or `latest`, without replaying binary logs.",
 )
 @click.option(
     "--to",
@@ -205,7 +215,7 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     metavar="MOMENT",
     help=(
         "Point in time to restore to: an ISO 8601 time, in UTC unless it has an offset, the GTID of the last "
-        "transaction to include, or `latest` for the end of the archive.  [default: the restore_to parameter, or the time of the snapshot]"
+        "transaction to include, or `latest` for the end of the archive.  [default: the last commit]"
     ),
 )
 @click.option(
@@ -215,10 +225,16 @@ def find_statement(params: Params, text: str, since: str | None, limit: int, own
     help="Restore a backup of the cluster with this name into the cluster in PARAMS.",
 )
 @click.option(
-    "--only", "part", metavar="DATABASE[.TABLE]", help="Restore only this database or table, into a new database."
+    "--from",
+    "location",
+    metavar="NODE",
+    help="Read the backups on this node, or in `backup_repository`.  [default: wherever they reach the target]",
 )
+@click.option("--only", "part", metavar="DATABASE[.TABLE]", help="Restore only this database or table.")
 @click.option(
-    "--into", metavar="DATABASE", help="Name of the database that --only restores into.  [default: DATABASE_restored]"
+    "--into",
+    metavar="DATABASE",
+    help="Database that --only restores into: its own for a dropped object, or a new one.  [default: DATABASE_restored]",
 )
 @approval_options
 @record_options
@@ -228,6 +244,7 @@ def restore(
     snapshot: str | None,
     target: str | None,
     owner: str | None,
+    location: str | None,
     part: str | None,
     into: str | None,
     **options: Any,
@@ -238,17 +255,18 @@ def restore(
     and prepared first. Then the members are stopped, their data is moved aside, and the cluster is bootstrapped from
     the restored data (notebooks 27, 07 and 08).
 
-    With --to, the command restores the last backup before the given time, and replays the archived binary logs up to
-    that time. Without --to, it restores only the backup, and first says how many archived commits that leaves out.
+    The command collects the members' newest binary logs, and replays all logs on the backup. To stop before a
+    mistake, give --to. For a backup alone, give --snapshot.
 
-    With --only, one database or table is restored into a new database. Nothing is replaced, and the cluster keeps
-    serving (notebook 12).
+    With --only, one database or table is restored. Nothing is replaced, and the cluster keeps serving (notebook 12). A
+    dropped object is restored as it last existed, and comes back under its own name if --into names its database.
     """
     require_machines(params, "restore")
     given = {
         "restore_snapshot": snapshot,
         "restore_to": target,
         "restore_cluster": owner,
+        "restore_from": location,
         "restore_only": part,
         "restore_into": into,
     }

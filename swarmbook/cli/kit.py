@@ -30,8 +30,13 @@ from swarmbook.cli.common import (
 )
 from swarmbook.cli.run import record_options
 from swarmbook.cli.shipped import copy_to
-from swarmbook.components.backup.repository import contents_to_restore, repository_address, require_unambiguous_latest
-from swarmbook.components.backup.restic import Contents
+from swarmbook.components.backup.repository import (
+    contents_to_restore,
+    repository_address,
+    repository_of,
+    require_unambiguous_latest,
+)
+from swarmbook.components.backup.restic import Contents, damaged_repository_error
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import (
     Obstacle,
@@ -50,8 +55,8 @@ from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.components.galera.deployed_choices import with_kit_choices
-lazy from swarmbook.phases.restore.step import plan_replay, unreachable_target_error
 lazy from swarmbook.record.access_log import record_access
+lazy from swarmbook.phases.restore.source import plan_replay, unreachable_target_error
 
 _FILE_PATH = click.Path(dir_okay=False, path_type=Path)
 _kit_argument = click.argument("file", type=_FILE_PATH, metavar="KIT")
@@ -165,9 +170,11 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
 def _checked_target(params: Params, original: str) -> str:
     """Check that the repository can serve the recovery, and return its target; empty if no logs are replayed."""
     owner = f"{original}/{params.mariadb_cluster_name}"
-    wanted = params.restore_snapshot
+    wanted = params.restore_snapshot or "latest"
     with open_book(params) as book:
         contents = contents_to_restore(book, params.restore_to, owner)
+        if contents.damage and wanted == "latest":
+            raise damaged_repository_error(repository_address(book), contents.damage, "give -p restore_snapshot=ID")
         backup = select_snapshot(contents.snapshots, wanted, owner)
         if backup is None or backup.owner != owner:
             option = "backup_repository=ADDRESS" if wanted == "latest" else "restore_snapshot=ID"
@@ -178,11 +185,11 @@ def _checked_target(params: Params, original: str) -> str:
             )
         if params.restore_to:
             target = parse_target(params.restore_to)
-            plan = plan_replay(book, target, contents, owner)
+            plan = plan_replay(repository_of(book), target, contents, owner)
             if isinstance(plan, Refusal):
                 raise unreachable_target_error(plan, target, owner, repository_address(book), option="-p restore_to=")
             return params.restore_to
-    if wanted != "latest":
+    if params.restore_snapshot:
         return ""
     require_unambiguous_latest(backup, contents.snapshots)
     return _end_of_archive(backup, contents, params.backup_repository)

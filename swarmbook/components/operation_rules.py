@@ -61,7 +61,7 @@ def after_other_run(operation: Operation, completed: Collection[str], params: Pa
         PhaseId.ENDPOINT: PhaseId.GALERA not in completed,
         # Monitoring that `run --only 24` has deployed still needs a rotation's secrets.
         PhaseId.MONITORING: params.with_watch or operation.command == "rotate",
-        PhaseId.SCHEDULED_BACKUPS: params.with_backups,
+        PhaseId.SCHEDULED_BACKUPS: params.schedules_backups(),
     }
     remaining = tuple(number for number in operation.remaining if number not in completed and enabled.get(number, True))
     if operation.is_deploying:

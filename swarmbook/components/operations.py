@@ -94,7 +94,8 @@ def _arguments(command: str, params: Params) -> list[str]:
         return sorted(params.replace)
     if command == "restore":
         return [
-            *_options("--snapshot", "" if params.restore_snapshot == "latest" else params.restore_snapshot),
+            *_options("--snapshot", params.restore_snapshot),
+            *_options("--from", params.restore_from),
             *_options("--to", params.restore_to),
             *_options("--of", params.restore_cluster),
         ]

@@ -164,7 +164,7 @@ def expected_services(params: Params, node: str) -> list[str]:
         services.append(monitoring_service(params, "node-exporter"))
     if params.with_watch and node in params.managers():
         services.append(monitoring_service(params, "image-keeper"))
-    if params.with_backups and node in params.members():
+    if params.schedules_backups() and node in params.members():
         services.append(f"{backup_stack(params)}_{node}")
     return services
 

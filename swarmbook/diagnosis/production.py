@@ -11,6 +11,7 @@ from swarmbook.base.secrets import mask
 from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.components.backup.metrics import BackupMetric
+from swarmbook.components.backup.reports import read_reports
 from swarmbook.components.backup.repository import contents_of, owner_of, repository_address
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.services import backup_stack
@@ -33,7 +34,9 @@ from swarmbook.components.standby.last_comparison import COMPARE_COMMAND, descri
 from swarmbook.components.standby.pair import observe_cluster
 from swarmbook.diagnosis.restorable import read_backup_metrics
 from swarmbook.images.releases import DEFAULT_VERSION
+from swarmbook.model.archive import Segment
 from swarmbook.model.corrections import HAS_CORRECTIONS, describe_modes
+from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood
 from swarmbook.state.kit import is_exported
@@ -140,6 +143,12 @@ class Facts:
         )
 
     @cached_property
+    def scheduler_failure(self) -> str:
+        """Why the schedulers cannot use ``backup_repository``; empty if they can, or do not use it."""
+        reports = read_reports(self.book) if self.params.schedules_to_repository() else {}
+        return next((f"{node}: {report.failing}" for node, report in reports.items() if report.failing), "")
+
+    @cached_property
     def backup_metrics(self) -> Mapping[str, int]:
         """The highest value of each backup metric."""
         return read_backup_metrics(self.book)
@@ -232,6 +241,20 @@ def _check_recent(facts: Facts, times: Sequence[datetime], limit: timedelta) -> 
     if not times:
         return False, "none"
     return facts.now - max(times) <= limit, f"newest from {max(times).astimezone(UTC):%Y-%m-%d %H:%M} UTC"
+
+
+def _check_uploads(facts: Facts, uploads: Sequence[Snapshot | Segment], limit: timedelta) -> Result:
+    if facts.scheduler_failure:
+        return False, facts.scheduler_failure
+    return _check_recent(facts, [upload.time for upload in uploads], limit)
+
+
+def _check_schedule(facts: Facts) -> Result:
+    if facts.params.schedules_backups() and not facts.params.schedules_to_repository():
+        return False, "only to the nodes' own disks"
+    if facts.scheduler_failure:
+        return False, facts.scheduler_failure
+    return _check_deployed(facts, backup_stack(facts.params), facts.params.schedules_backups())
 
 
 def _check_test_restore(facts: Facts) -> Result:
@@ -351,7 +374,7 @@ REQUIREMENTS = (
     ),
     Requirement(
         "repository",
-        "backups are stored outside this computer",
+        "backups are stored outside the cluster and this computer",
         "set backup_repository to an s3:, rest: or sftp: address; then: swarmbook backup PARAMS",
         lambda facts: (":" in facts.params.backup_repository, facts.params.backup_repository or "the project folder"),
     ),
@@ -359,19 +382,19 @@ REQUIREMENTS = (
         "backup",
         "a complete backup from the last 26 hours",
         f"swarmbook backup PARAMS --verify; {_SCHEDULE_ADVICE}",
-        lambda facts: _check_recent(facts, [each.time for each in facts.backups.snapshots], timedelta(hours=26)),
+        lambda facts: _check_uploads(facts, facts.backups.snapshots, timedelta(hours=26)),
     ),
     Requirement(
         "archive",
         "binary logs archived in the last hour",
         f"swarmbook archive PARAMS; {_SCHEDULE_ADVICE}",
-        lambda facts: _check_recent(facts, [each.time for each in facts.backups.segments], timedelta(hours=1)),
+        lambda facts: _check_uploads(facts, facts.backups.segments, timedelta(hours=1)),
     ),
     Requirement(
         "schedule",
-        "backups run inside the cluster, without this computer",
+        "the nodes send backups to backup_repository, without this computer",
         f"set with_backups: true and backup_node_login (see docs/backup.md#scheduled-backups); {_RUN_ADVICE}",
-        lambda facts: _check_deployed(facts, backup_stack(facts.params), facts.params.with_backups),
+        _check_schedule,
     ),
     Requirement(
         "test-restore",

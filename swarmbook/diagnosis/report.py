@@ -16,6 +16,7 @@ from swarmbook.diagnosis.layer_problems import layer_problems, unreachable_probl
 from swarmbook.diagnosis.layers import NodeLayers, ask_layers
 from swarmbook.diagnosis.member_problems import member_problems, outage_problems
 from swarmbook.diagnosis.problem import Problem
+from swarmbook.diagnosis.restorable import backup_problems
 from swarmbook.diagnosis.standby import fence_problems, find_fence, mark_fenced
 from swarmbook.diagnosis.standby_data import comparison_status, second_writer_problems
 from swarmbook.diagnosis.status import NodeStatus, status_table
@@ -100,6 +101,7 @@ def status_report(book: Book, params: Params) -> StatusReport:
         recorded = pool.submit(_recorded_problems, book, params, [row.node for row in rows if not row.reachable])
         comparison = pool.submit(comparison_status, book, rows)
         second_writers = pool.submit(second_writer_problems, book, rows)
+        backups = pool.submit(backup_problems, book, params)
         fence = find_fence(book, rows)
     summary, differences = comparison.result()
     problems = [
@@ -108,6 +110,7 @@ def status_report(book: Book, params: Params) -> StatusReport:
         *judge_nodes(params, rows, layers.result()),
         *fence_problems(book, fence),
         *differences,
+        *backups.result(),
     ]
     # A postponed rotation can begin only after the other problems have been repaired.
     problems.sort(key=lambda problem: problem.code == Code.OPERATION_POSTPONED)

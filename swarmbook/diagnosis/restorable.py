@@ -1,13 +1,17 @@
-"""The latest point that can be restored, from the metrics that the archivers leave on the nodes."""
+"""The range of times that can be restored, from the metrics that the archivers leave on the nodes."""
 
+import contextlib
 import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
-from swarmbook.base.errors import SwarmbookError
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import HostUnreachable, SwarmbookError
 from swarmbook.book.book import Book
 from swarmbook.components.backup.metrics import CONTROL_HOST_METRICS, BackupMetric
+from swarmbook.components.backup.reports import read_reports
 from swarmbook.components.backup.services import metrics_folder
+from swarmbook.diagnosis.problem import Problem, node_problems
 from swarmbook.model.pitr import format_time
 from swarmbook.params import Params
 from swarmbook.ssh.commands import sh
@@ -47,11 +51,12 @@ def read_backup_metrics(book: Book) -> dict[str, int]:
 
     # Sorting puts the highest value of each metric last.
     samples = sorted(sample for samples in book.fleet.each(ask).values() for sample in samples)
-    return dict(samples)
+    earliest = [sample for sample in samples if sample[0] == BackupMetric.EARLIEST]
+    return dict(samples + earliest[:1])
 
 
 def describe_restorable(times: Mapping[str, int]) -> str:
-    """Describe the backup metrics, given the highest value of each."""
+    """Describe the backup metrics, given the lowest value of ``EARLIEST`` and the highest value of the others."""
 
     def latest(*metrics: BackupMetric) -> int:
         return max(times.get(metric.value, 0) for metric in metrics)
@@ -72,4 +77,17 @@ def describe_restorable(times: Mapping[str, int]) -> str:
         proof = f"last proven by a test restore at {formatted(proven)}"
     else:
         proof = "not proven by a test restore that compared rows"
-    return f"Latest restorable point: {formatted(point)}; {proof}"
+    earliest = latest(BackupMetric.EARLIEST)
+    start = f"Earliest restorable point: {formatted(earliest)}\n" if earliest else ""
+    return f"{start}Latest restorable point: {formatted(point)}; {proof}"
+
+
+def backup_problems(book: Book, params: Params) -> list[Problem]:
+    """Report the schedulers that keep failing. Other checks report a missing node or service."""
+    failures = {}
+    if params.schedules_backups():
+        with contextlib.suppress(HostUnreachable):
+            reports = read_reports(book, [node for node in book.ready() if node in params.members()])
+            failures = {node: report.failing for node, report in reports.items() if report.failing}
+    advice = f"For help: swarmbook explain {Code.BACKUPS_FAILING}"
+    return node_problems(Code.BACKUPS_FAILING.value, "Scheduled backups are failing.", failures, advice)

@@ -340,7 +340,7 @@ def _check_restore_target(p: Params, invalid: set[str]) -> Iterator[Mistake]:
         parse_target(p.restore_to)
     except ValueError as error:
         yield Mistake(0, "restore_to", f"{p.restore_to}: {error}", "a time such as 2026-11-28 14:03:07, or a GTID")
-    if p.restore_snapshot != "latest" and "restore_snapshot" not in invalid:
+    if p.restore_snapshot not in ("", "latest") and "restore_snapshot" not in invalid:
         yield Mistake(
             0,
             "restore_to",
@@ -373,10 +373,12 @@ def _check_standby(p: Params, invalid: set[str]) -> Iterator[Mistake]:
 
 
 def _check_backups_and_alerts(p: Params, invalid: set[str]) -> Iterator[Mistake]:
-    if p.mariadb_binlog_max_mb and not p.with_backups and "with_backups" not in invalid:
+    if p.mariadb_binlog_max_mb and not p.schedules_backups() and "with_backups" not in invalid:
         what = "only the backup schedulers can tell which binary logs are archived"
-        yield Mistake(0, "mariadb_binlog_max_mb", what, "set with_backups: true, or lower mariadb_binlog_days instead")
-    if p.with_backups and not any(key.startswith("backup_") for key in invalid):
+        yield Mistake(
+            0, "mariadb_binlog_max_mb", what, "remove with_backups: false, or lower mariadb_binlog_days instead"
+        )
+    if p.schedules_to_repository() and not any(key.startswith("backup_") for key in invalid):
         if not (p.backup_node_repository or p.backup_repository).startswith(("rest:", "s3:")):
             what = "scheduled backups require an append-only REST server or a versioned S3 bucket"
             yield Mistake(0, "with_backups", what, "set backup_repository to a rest: or s3: address")
@@ -453,13 +455,13 @@ def _check_subnet_size(p: Params, subnet: ipaddress.IPv4Network) -> Iterator[Mis
     # Each node needs two more addresses with the endpoint, and one more with monitoring. These services are not counted
     # if they were deployed with `--only`, because the parameters then do not mention them.
     per_node = 2 + 2 * p.with_endpoint + p.with_watch
-    required = (1 + p.with_backups) * len(set(p.members())) + per_node * len(set(p.nodes)) + 1 + 2 * p.with_watch
+    required = (1 + p.schedules_backups()) * len(set(p.members())) + per_node * len(set(p.nodes)) + 1 + 2 * p.with_watch
     if subnet.num_addresses - 2 < required:
         fitting = next(bits for bits in range(30, 0, -1) if 2 ** (32 - bits) - 2 >= required)
         yield Mistake(
             0,
             "overlay_subnet",
-            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, but {required} are required: {'two' if p.with_backups else 'one'} for each member, {('two', 'three', 'four', 'five')[per_node - 2]} for each node, one for the gateway{', two for monitoring' if p.with_watch else ''}",
+            f"{subnet} has {max(subnet.num_addresses - 2, 0)} addresses, but {required} are required: {'two' if p.schedules_backups() else 'one'} for each member, {('two', 'three', 'four', 'five')[per_node - 2]} for each node, one for the gateway{', two for monitoring' if p.with_watch else ''}",
             f"use a /{fitting} or larger",
         )
 

@@ -116,7 +116,15 @@ RetentionPolicy = Annotated[
         120,
     ),
 ]
-SnapshotId = Annotated[str, string_constraints("^(latest|[0-9a-f]{8,64})$", "latest, or the id of a snapshot", 64)]
+SnapshotId = Annotated[
+    str, string_constraints("^(latest|[0-9a-f]{8,64})?$", "latest, the id of a snapshot, or empty", 64)
+]
+RestoreLocation = Annotated[
+    str,
+    string_constraints(
+        "^(backup_repository|[a-z][a-z0-9-]{0,30}[a-z0-9])?$", "the name of a node, backup_repository, or empty", 32
+    ),
+]
 SetAsideDirectory = Annotated[
     str,
     string_constraints(

@@ -61,4 +61,6 @@ def _mistake(name: str, what: str, fix: str) -> Mistake:
 
 def _is_string_parameter(name: str) -> bool:
     field = Params.model_fields.get(name)
-    return field is None or not (get_origin(field.annotation) is list or field.annotation in (bool, int, float))
+    return field is None or not (
+        get_origin(field.annotation) is list or field.annotation in (bool, bool | None, int, float)
+    )

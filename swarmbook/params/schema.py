@@ -43,6 +43,7 @@ from swarmbook.params.kinds import (
     Package,
     Port,
     Repository,
+    RestoreLocation,
     RestoreTarget,
     RetentionPolicy,
     RotationItem,
@@ -462,12 +463,12 @@ class Params(BaseModel):
     backup_maintain: bool = _param(
         False,
         "26",
-        "check the repository instead of taking a backup; if with_backups is set, also delete expired backups",
+        "check the repository instead of taking a backup; with scheduled backups, also delete expired backups",
     )
-    with_backups: bool = _param(
-        False,
-        "24 26 29",
-        "schedule backups and binary log archiving inside the cluster (adds notebook 11 to every run)",
+    with_backups: bool | None = _param(
+        None,
+        "11 12 24 26 27 29",
+        "schedule backups and binary log archiving (notebook 11); not set: keep them on the nodes; true: send them to backup_repository, if it is set; false: schedule none",
     )
     backup_node_repository: Repository = _param(
         "",
@@ -488,22 +489,33 @@ class Params(BaseModel):
     backup_days: int = _param(
         30,
         "24 26",
-        "days to keep backups when with_backups is set; replaces backup_keep",
+        "days to keep scheduled backups in backup_repository; replaces backup_keep",
         ge=1,
         le=3650,
     )
     restore_only: DatabaseOrTable = _param(
-        "", "12", "DATABASE or DATABASE.TABLE to restore into a new database, without replacing any data"
+        "", "12", "DATABASE or DATABASE.TABLE to restore, without replacing any data"
     )
-    restore_into: OptionalDatabaseName = _param("", "12", "target database for restore_only; empty: DATABASE_restored")
+    restore_into: OptionalDatabaseName = _param(
+        "",
+        "12",
+        "target database for restore_only: its own database for a dropped object, or a new database; empty: DATABASE_restored",
+    )
     recovery_began: int = _param(
         0, "13", "time at which a disaster recovery started, in seconds since 1970; set by swarmbook restore-kit", ge=0
     )
-    restore_snapshot: SnapshotId = _param("latest", "12 27", "snapshot to restore: latest, or a prefix of its ID")
+    restore_snapshot: SnapshotId = _param(
+        "", "12 27", "backup to restore without replaying binary logs: latest, or a prefix of its ID"
+    )
+    restore_from: RestoreLocation = _param(
+        "",
+        "12 27",
+        "where to read the backups: a node's name, or backup_repository; empty: wherever they reach the target",
+    )
     restore_to: RestoreTarget = _param(
         "",
         "12 13 27",
-        "point in time to restore to, as an ISO 8601 time (UTC unless it has an offset), a GTID, or latest for the end of the archive; empty: restore the backup without replaying binary logs",
+        "point in time to restore to, as an ISO 8601 time (UTC unless it has an offset), a GTID, or latest for the end of the archive; empty: the last commit, unless restore_snapshot is set",
     )
     restore_cluster: OptionalName = _param(
         "",
@@ -706,6 +718,16 @@ class Params(BaseModel):
     @classmethod
     def _monitor_real_hosts(cls, enabled: object, info: ValidationInfo) -> object:
         return info.data.get("provider") != "lab" if enabled is None else enabled
+
+    def schedules_backups(self) -> bool:
+        """Tell whether a backup scheduler runs beside each member."""
+        return self.with_backups is not False
+
+    def schedules_to_repository(self) -> bool:
+        """Tell whether the schedulers use ``backup_repository`` instead of the nodes' own disks."""
+        return bool(
+            self.with_backups and (self.backup_repository or self.backup_node_repository or self.backup_node_login)
+        )
 
     def managers(self) -> list[str]:
         """Return the nodes that are swarm managers: the first ``swarm_managers`` of ``nodes``."""

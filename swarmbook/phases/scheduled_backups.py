@@ -1,6 +1,5 @@
 """Phase 11: deploy the schedulers that back up and archive from inside the cluster."""
 
-import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
@@ -10,7 +9,9 @@ from swarmbook.base.secrets import register
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.backup.append_only import APPEND_ONLY
+from swarmbook.components.backup.node_repository import NODE_PASSWORD
 from swarmbook.components.backup.pipes import MYSQL_UID
+from swarmbook.components.backup.reports import Report, read_reports, request_rounds
 from swarmbook.components.backup.repository import (
     PASSWORD,
     contents_of,
@@ -19,11 +20,17 @@ from swarmbook.components.backup.repository import (
     repository_address,
     repository_of,
 )
-from swarmbook.components.backup.scheduler import STATUS
-from swarmbook.components.backup.services import backup_stack, metrics_folder, node_repository, stack_document
+from swarmbook.components.backup.restic import Contents
+from swarmbook.components.backup.services import (
+    backup_stack,
+    metrics_folder,
+    node_repository,
+    repository_folder,
+    scheduled_nodes,
+    stack_document,
+)
 from swarmbook.components.galera.members import (
     client_command,
-    find_container,
     member_name,
     service_name,
 )
@@ -39,11 +46,11 @@ from swarmbook.components.swarm.rollout import wait_for_rollout
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
-from swarmbook.ssh.commands import sh
-from swarmbook.ssh.probe import Facts, Probe, line
+from swarmbook.ssh.commands import Script, sh
+from swarmbook.ssh.probe import Probe, line
 from swarmbook.state.pki import Purpose
 
-__all__ = ["Report", "deploy", "report_of"]
+__all__ = ["deploy"]
 
 _LOGIN = "swarmbook_backup"
 _PRIVILEGES = ("RELOAD", "PROCESS", "LOCK TABLES", "BINLOG MONITOR", "SELECT")
@@ -51,40 +58,6 @@ _PRIVILEGES_QUERY = (
     "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES "  # noqa: S608 - constants
     f"WHERE GRANTEE = '''{_LOGIN}''@''%'''"
 )
-
-
-@dataclass(frozen=True)
-class Report:
-    """The status that a scheduler reports. Until it has finished its first round, only ``error`` is set.
-
-    Args:
-        protection: Whether its login is append-only.
-        error: Why its last round failed.
-        backup_error: Why its last backup failed.
-        backup: The latest backup of the current history.
-        archive: The latest segment.
-    """
-
-    protection: str = ""
-    error: str = "the scheduler has not reported"
-    backup_error: str = ""
-    backup: str = ""
-    archive: str = ""
-
-
-def report_of(service: str) -> Probe[Report]:
-    """Build a probe that reads the report of a scheduler's service."""
-
-    def read(facts: Facts) -> Report:
-        values = json.loads("".join(facts["status"]) or "{}")
-        return Report(**{key: line(str(value)) for key, value in values.items()})
-
-    script = sh(
-        '@!{container_lookup}; docker exec "$c" cat @{file} 2>/dev/null | as status',
-        container_lookup=find_container(service),
-        file=STATUS,
-    )
-    return Probe(script, read)
 
 
 @dataclass(frozen=True)
@@ -115,27 +88,18 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         return backup_stack(params)
 
     def images(self, params: Params) -> Mapping[str, tuple[str, ...]]:
-        return dict.fromkeys(params.members(), ("backup",))
+        return dict.fromkeys(scheduled_nodes(params), ("backup",))
 
     def observe_services(self, book: Book) -> _CurrentState:
-        contents = contents_of(book, days=0)
-        owners = (
-            {each.owner for kind in (contents.snapshots, contents.segments) for each in kind} if contents else set()
-        )
-        if others := sorted(owners - {owner_of(book)}):
-            raise UsageError(
-                "scheduled backups require a repository for this cluster alone, because its nodes can read all of it",
-                where=repository_address(book),
-                seen=f"backups of {', '.join(others)}",
-                next="set backup_repository to a new address; then: swarmbook run PARAMS --only 11",
-                code=Code.SNAPSHOT_OF_ANOTHER,
-            )
+        if not book.params.schedules_backups():
+            return _CurrentState()
+        contents = _owned_contents(book) if book.params.schedules_to_repository() else Contents()
         account = _read_backup_account(book, book.ready(book.params.members()))
         return _CurrentState(
             repository=repository_address(book),
             exists=contents is not None,
             account=account,
-            reports=_reports(book),
+            reports=read_reports(book),
             backups=sum(each.complete for each in contents.snapshots) if contents else 0,
             privileges=book.fleet[account.node].ask(_privileges_probe(account.container), quiet=True),
         )
@@ -144,24 +108,11 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         params = book.params
         name = backup_stack(book.params)
         salt = stack.salt_of(book.cluster)
-        login = book.cluster.secret("backup_node_login", params.backup_node_login) if params.backup_node_login else None
-        if login is None or ":" not in login.reveal() or not node_repository(params).startswith(("rest:", "s3:")):
-            raise UsageError(
-                "scheduled backups require a rest: or s3: repository, and a login for the nodes",
-                where="backup_repository and backup_node_login",
-                wanted="a login of the form USER:PASSWORD or KEY_ID:SECRET_KEY",
-                next="correct these parameters (see docs/backup.md#scheduled-backups); then: swarmbook run PARAMS --only 11",
-            )
-        register(login.reveal().partition(":")[2])
         password = book.cluster.secret(f"{name}-account")
-        shared = {
-            "login": login.reveal(),
-            "password": book.cluster.secret(PASSWORD, params.backup_password).reveal(),
-            "ca.pem": book.authority(Purpose.DATABASE).bundle.decode(),
-        }
+        shared = {**_repository_secrets(book), "ca.pem": book.authority(Purpose.DATABASE).bundle.decode()}
         contents: dict[str, str] = {}
         names: dict[str, dict[str, str]] = {}
-        for node in params.members():
+        for node in scheduled_nodes(params):
             options = (
                 f"[client]\nhost={member_name(params, node)}\nuser={_LOGIN}\npassword={password.reveal()}\n"
                 "ssl-ca=/run/secrets/ca.pem\nssl-verify-server-cert\n"
@@ -176,9 +127,16 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
     def plan_preparation(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
         params = wanted.params
         name = backup_stack(wanted.params)
+        if not params.schedules_backups():
+            names = tuple(f"{name}_{node}" for node in sorted(seen.specs))
+            return [Change("cluster", Action.REMOVE_SERVICES, names=names)] if names else []
         account = seen.account.by_name.get(_LOGIN) if seen.account else None
         repository = seen.repository or params.backup_repository
-        changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, repository=repository)]
+        changes = (
+            []
+            if seen.exists or not params.schedules_to_repository()
+            else [Change("here", Action.MAKE_REPOSITORY, repository=repository)]
+        )
         can_log_in = account is not None and not account.locked and account.hashes == {wanted.password_hash}
         if not can_log_in or seen.privileges != set(_required_privileges(params)):
             changes.append(Change("cluster", Action.LOGIN, user=_LOGIN, method="a password over TLS, to take backups"))
@@ -189,29 +147,37 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
     def prepare(self, book: Book, wanted: _DesiredState, seen: _CurrentState, todo: Todo) -> None:
         if todo.take(Action.MAKE_REPOSITORY):
             repository_of(book).initialize()
-        record_repository_use(book)
+        if wanted.params.schedules_to_repository():
+            record_repository_use(book)
         if todo.take(Action.LOGIN):
             assert seen.account is not None
             authentication = f"IDENTIFIED VIA {NATIVE} USING '{wanted.password_hash}' REQUIRE SSL"
             privileges = ", ".join(_required_privileges(wanted.params))
             sql = f"CREATE OR REPLACE USER {_LOGIN} {authentication};\nGRANT {privileges} ON *.* TO {_LOGIN};\n"
             run_as_root(book.fleet[seen.account.node], seen.account.container, sql)
-        new_nodes = [node for node in wanted.params.members() if node not in seen.labelled_nodes]
-        make_folder = sh(
-            "install -d -o @{user} -m 0755 @{folder}", user=MYSQL_UID, folder=metrics_folder(wanted.params)
-        )
-        book.fleet.each(lambda host: host.run(make_folder), new_nodes)
         for change in todo.take(Action.REMOVE_SERVICES):
             book.fleet[require_swarm(book)].run(sh("docker service rm @{names} >/dev/null", names=change.names))
+        folders = _folders_command(wanted.params)
+        book.fleet.each(lambda host: host.run(folders), book.ready(wanted.params.members()))
+
+    def _conclude(self, book: Book) -> None:
+        if not book.params.schedules_backups() and not book.params.without:
+            stack.saved_file(book.cluster, backup_stack(book.params)).unlink(missing_ok=True)
+
+    def files(self, book: Book, wanted: _DesiredState) -> Mapping[str, str]:
+        return super().files(book, wanted) if wanted.params.schedules_backups() else {}
 
     def obsolete_secrets(self, wanted: _DesiredState, seen: _CurrentState) -> tuple[str, ...]:
         # The service of a skipped node still uses the old secrets.
         return () if wanted.params.without else super().obsolete_secrets(wanted, seen)
 
     def plan_waits(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:
-        return [Change("cluster", Action.AWAIT_BACKUPS)] if _pending_reason(wanted.params, seen.reports) else []
+        is_pending = wanted.params.schedules_backups() and _pending_reason(wanted.params, seen.reports)
+        return [Change("cluster", Action.AWAIT_BACKUPS)] if is_pending else []
 
     def wait(self, book: Book) -> None:
+        if not book.params.schedules_backups():
+            return
         try:
             self._wait_for_backup(book)
         except OutOfOrder, WaitTimeout:
@@ -226,41 +192,53 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         logs = f"swarmbook ssh {params.nodes[0]} docker service logs --tail 20 {name}_{params.members()[-1]}"
 
         def errors() -> list[str]:
-            return [f"{node}: {report.error}" for node, report in _reports(book).items() if report.error]
+            return [f"{node}: {report.error}" for node, report in read_reports(book).items() if report.error]
 
         def backed_up() -> tuple[bool, str]:
-            reports = _reports(book)
+            reports = read_reports(book)
             pending = _pending_reason(params, reports)
-            if pending and all(report.backup_error for report in reports.values()):
+            failed = [bool(report.backup_error) for report in reports.values() if not report.exempt]
+            if pending and failed and (all(failed) if params.schedules_to_repository() else any(failed)):
                 raise OutOfOrder(
-                    "every scheduler failed to take a backup", seen=pending, next=logs, code=Code.BACKUP_FAILED
+                    "the schedulers failed to take a backup", seen=pending, next=logs, code=Code.BACKUP_FAILED
                 )
             return not pending, pending
 
+        # A scheduler that is already running may have a report from before a restore or a repair.
+        request_rounds(book)
         wait_for_rollout(
             book, name, "the backup schedulers are working", next=logs, only=params.members(), problems=errors
         )
         wait_for(
-            "the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=1
+            "the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=0.5
         )
 
     def verify(self, wanted: _DesiredState, seen: _CurrentState) -> list[Check]:
+        if not wanted.params.schedules_backups():
+            return [equal("cluster", "schedulers", "none", ", ".join(sorted(seen.specs)) or "none")]
+        is_shared = wanted.params.schedules_to_repository()
         if not wanted.params.backup_required and (reason := _pending_reason(wanted.params, seen.reports)):
             actual = f"{reason}; repair the repository, then: swarmbook run PARAMS --only 11"
             return [Check("cluster", "WARNING: scheduled backups do not work", wanted="a backup", seen=actual, ok=True)]
         rows = []
         for node, report in seen.reports.items():
-            rows.append(equal(node, "scheduler error", "none", report.error or "none"))
-            rows.append(equal(node, "access to the repository", APPEND_ONLY, report.protection))
+            rows.append(equal(node, "scheduler error", "none", report.error or report.failing or "none"))
+            if is_shared:
+                rows.append(equal(node, "access to the repository", APPEND_ONLY, report.protection))
+            else:
+                actual = report.exempt or report.backup
+                rows.append(
+                    Check(node, "backup on this node", wanted="complete", seen=actual or "none", ok=bool(actual))
+                )
         backup = max((report.backup for report in seen.reports.values()), default="")
         rows.append(Check("cluster", "latest backup", wanted="complete", seen=backup or "none", ok=bool(backup)))
         # Check that the control host sees the backups too. The nodes may use a different address, which must lead to
         # the same repository.
-        rows.append(
-            Check(
-                "here", "backups in backup_repository", wanted="1 or more", seen=str(seen.backups), ok=seen.backups > 0
+        if is_shared:
+            count = seen.backups
+            rows.append(
+                Check("here", "backups in backup_repository", wanted="1 or more", seen=str(count), ok=count > 0)
             )
-        )
         if wanted.params.mariadb_binlog_days:
             archive = max((report.archive for report in seen.reports.values()), default="")
             rows.append(
@@ -270,6 +248,21 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
 
 
 deploy = ScheduleBackups()
+
+
+def _folders_command(params: Params) -> Script:
+    """Build the command that creates a scheduler's folders. Without a scheduler, its old metrics would raise alerts."""
+    if not params.schedules_backups():
+        return sh("rm -f @{folder}/*.prom", folder=metrics_folder(params))
+    command = sh("install -d -o @{user} -m 0755 @{folder}", user=MYSQL_UID, folder=metrics_folder(params))
+    if params.schedules_to_repository():
+        return command
+    return sh(
+        "@!{metrics} && install -d -o @{user} -m 0700 @{folder}",
+        metrics=command,
+        user=MYSQL_UID,
+        folder=repository_folder(params),
+    )
 
 
 def _read_backup_account(book: Book, members: list[str]) -> Logins:
@@ -289,18 +282,51 @@ def _privileges_probe(container: str) -> Probe[frozenset[str]]:
     return Probe(script, lambda facts: frozenset(line(name) for name in facts["privileges"] if name))
 
 
-def _reports(book: Book) -> Mapping[str, Report]:
-    name = backup_stack(book.params)
-    members = book.ready(book.params.members())
-    return book.fleet.each(lambda host: host.ask(report_of(f"{name}_{host.name}"), quiet=True), members)
+def _owned_contents(book: Book) -> Contents | None:
+    contents = contents_of(book, days=0, may_be_damaged=True)
+    owners = {each.owner for kind in (contents.snapshots, contents.segments) for each in kind} if contents else set()
+    if others := sorted(owners - {owner_of(book)}):
+        raise UsageError(
+            "scheduled backups require a repository for this cluster alone, because its nodes can read all of it",
+            where=repository_address(book),
+            seen=f"backups of {', '.join(others)}",
+            next="set backup_repository to a new address; then: swarmbook run PARAMS --only 11",
+            code=Code.SNAPSHOT_OF_ANOTHER,
+        )
+    return contents
+
+
+def _repository_secrets(book: Book) -> dict[str, str]:
+    """Return the secrets with which the schedulers open their repository, by file name."""
+    params = book.params
+    if params.backup_node_login and params.with_backups is None:
+        raise UsageError(
+            "backup_node_login is set, but the schedulers use backup_repository only with with_backups: true",
+            next="set with_backups: true, or remove backup_node_login; then: swarmbook run PARAMS --only 11",
+        )
+    if not params.schedules_to_repository():
+        return {"password": book.cluster.secret(NODE_PASSWORD).reveal()}
+    login = book.cluster.secret("backup_node_login", params.backup_node_login) if params.backup_node_login else None
+    if login is None or ":" not in login.reveal() or not node_repository(params).startswith(("rest:", "s3:")):
+        raise UsageError(
+            "scheduled backups require a rest: or s3: repository, and a login for the nodes",
+            where="backup_repository and backup_node_login",
+            wanted="a login of the form USER:PASSWORD or KEY_ID:SECRET_KEY",
+            next="correct these parameters (see docs/backup.md#scheduled-backups); then: swarmbook run PARAMS --only 11",
+        )
+    register(login.reveal().partition(":")[2])
+    return {"login": login.reveal(), "password": book.cluster.secret(PASSWORD, params.backup_password).reveal()}
 
 
 def _pending_reason(params: Params, reports: Mapping[str, Report]) -> str:
     """Return why the schedule is not working yet, or an empty string if it works."""
     errors = [f"{node}: {report.error}" for node, report in reports.items() if report.error]
-    if not any(report.backup for report in reports.values()):
+    # One backup fills a shared repository, but each node's own repository needs its own.
+    enough = any if params.schedules_to_repository() else all
+    active = [report for report in reports.values() if not report.exempt]
+    if not active or not enough(report.backup for report in active):
         errors += [f"{node}: {report.backup_error}" for node, report in reports.items() if report.backup_error]
         return "; ".join(errors) or "the first backup is not complete"
-    if params.mariadb_binlog_days and not any(report.archive for report in reports.values()):
+    if params.mariadb_binlog_days and not enough(report.archive for report in active):
         errors.append("no binary logs are archived yet")
     return "; ".join(errors)

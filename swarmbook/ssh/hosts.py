@@ -451,6 +451,11 @@ class Host:
         output = self._run(request, excerpts, timeout_s=limit_s, most=MOST_ANSWER, root=root)
         return probe.answer(output.stdout, self.name)
 
+    def read(self, command: Script, flow: CommandStreams, *, timeout_s: float) -> Output:
+        """Run a command that changes nothing, with streamed input and output. It may fail."""
+        request = Request(self.name, command, read_only=True, quiet=True)
+        return self._run(request, check=False, timeout_s=timeout_s, flow=flow)
+
     def put(self, path: str, content: str | bytes | Path, mode: int = 0o644) -> None:
         """Write a file on the node atomically.
 

@@ -260,7 +260,13 @@ def environment(home: Path) -> dict[str, str]:
 
 
 #: The parameters of a small lab in which every member accepts writes. It builds faster than the default cluster.
-NO_PROFILE = {"with_endpoint": False, "mariadb_binlog_days": 0, "with_watch": False, "mariadb_sizing": "manual"}
+NO_PROFILE = {
+    "with_endpoint": False,
+    "mariadb_binlog_days": 0,
+    "with_watch": False,
+    "with_backups": False,
+    "mariadb_sizing": "manual",
+}
 
 #: The database administrator's account, which logs in with a certificate. Tests use it to inspect the database.
 ADMIN = "dba"

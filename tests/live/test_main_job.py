@@ -1,6 +1,7 @@
 """The commands in the README: `make run` from scratch, a second `make run`, and `make destroy`."""
 
 import re
+import shlex
 import shutil
 import sys
 from collections.abc import Callable
@@ -55,7 +56,17 @@ def test_make_run_builds_a_cluster(lab: Lab) -> None:
     built(lab).expect(0, 'eval "$(.venv/bin/swarmbook env sw1)"')
     summary = lab.summary()
     assert (summary["status"], summary["exit_code"]) == ("completed", 0)
-    assert [chapter["number"] for chapter in summary["chapters"]] == ["01", "02", "03", "04", "05", "06", "07", "08"]
+    assert [chapter["number"] for chapter in summary["chapters"]] == [
+        "01",
+        "02",
+        "03",
+        "04",
+        "05",
+        "06",
+        "07",
+        "08",
+        "11",
+    ]
     steps = [step for chapter in summary["chapters"] for step in chapter["steps"]]
     assert summary["changes"] > 0 and all((step["status"], step["failed"]) == ("completed", 0) for step in steps), steps
     assert lab.machine("sw1").try_sh("test -w /proc/sys/kernel/core_pattern")[0] == 1
@@ -129,6 +140,16 @@ def test_the_printed_addresses_behave_like_one_server(lab):
         assert all(host in output for host in (f"{address['host']}:{address['port']}", *address["others"]))
     assert set(count_anomalies(addresses, rounds=40).values()) == {0}
     assert generate_ids(addresses, 8) == list(range(1, 9))
+
+
+def test_the_tutorial_brings_a_dropped_table_back(lab):
+    built(lab)
+    section = (ROOT / "docs/tutorial.md").read_text().partition("## 7. Drop a table")[2]
+    for command in section.split("```")[1].splitlines()[1:]:
+        _, verb, _, *arguments = shlex.split(command)
+        output = lab.book(verb, *arguments).expect(0).out
+    assert output.split() == ["id", "1", "2", "3"]
+    lab.book("sql", "DROP TABLE orders").expect(0)
 
 
 @pytest.mark.slow

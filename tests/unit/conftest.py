@@ -77,7 +77,8 @@ def _known_secrets() -> Iterator[None]:
     secrets._exempt_names.clear()
     yield
     secrets._exempt_names.update(names)
-    secrets._watched.clear()
+    with secrets._lock:
+        secrets._watched.clear()
     secrets._folder_mtimes.clear()
     secrets._registered_secrets.clear()
     secrets._registered_secrets.update(before)

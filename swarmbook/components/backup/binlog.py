@@ -64,11 +64,13 @@ class Statement:
         number: The number of its transaction.
         started: When it started.
         text: Its text, up to the first MiB.
+        database: Its session's default database; empty if it has none, or if the statement only changed rows.
     """
 
     number: int
     started: datetime
     text: str
+    database: str = ""
 
 
 @dataclass(frozen=True)
@@ -312,13 +314,15 @@ class Reader:
             for domain, origin, number in _GTID_LIST_ENTRY.iter_unpack(body[4 : 4 + count * _GTID_LIST_ENTRY.size]):
                 self._record_other_domain(domain, origin, number)
         elif self._on_statement and self._last_selected:
+            database = ""
             if kind != _ANNOTATE_KIND:
                 _, _, schema, _, status = _QUERY_HEADER.unpack_from(body)
+                database = body[_QUERY_HEADER.size + status :][:schema].decode(errors="replace")
                 body = body[_QUERY_HEADER.size + status + schema + 1 :]
             if kind == _COMPRESSED_QUERY_KIND:
                 body = zlib.decompressobj().decompress(body[1 + (body[0] & 7) :], _MAX_PARSED_EVENT_BYTES)
             self._on_statement(
-                Statement(self._last_selected[0], _to_datetime(timestamp), body.decode(errors="replace"))
+                Statement(self._last_selected[0], _to_datetime(timestamp), body.decode(errors="replace"), database)
             )
 
     def _record_other_domain(self, domain: int, server: int, number: int) -> None:

@@ -26,6 +26,7 @@ class BackupMetric(StrEnum):
     NEW_HISTORY = "swarmbook_backup_history_start_seconds"
     ARCHIVED = "swarmbook_archive_last_seconds"
     RESTORABLE = "swarmbook_archive_restorable_until_seconds"
+    EARLIEST = "swarmbook_archive_restorable_since_seconds"
     GAP = "swarmbook_archive_last_gap_seconds"
     FAILED_TEST = "swarmbook_backup_last_failed_test_seconds"
     RESTORING = "swarmbook_backup_last_restoring_seconds"
@@ -40,16 +41,20 @@ class BackupMetric(StrEnum):
 
 
 def archive_metrics(coverages: Sequence[Coverage]) -> dict[BackupMetric, datetime]:
-    """Return the latest point that can be restored, and the latest time that a gap or a rollback affects.
+    """Return the range of times that can be restored, and the latest time that a gap or a rollback affects.
 
-    ``coverages`` are the recent backups of the cluster's history, oldest first. The second time is 1970 if none.
+    ``coverages`` are the recent backups of the cluster's history, oldest first. The gap's time is 1970 if none.
     """
     last = coverages[-1]
     gaps = [datetime.fromtimestamp(0, UTC)]
     gaps += [later.base.time for earlier, later in pairwise(coverages) if earlier.gap and earlier.last < later.number]
     if last.gap:
         gaps.append(datetime.now(UTC))
-    return {BackupMetric.RESTORABLE: last.latest_time, BackupMetric.GAP: max(gaps)}
+    return {
+        BackupMetric.RESTORABLE: last.latest_time,
+        BackupMetric.EARLIEST: coverages[0].base.completed_at,
+        BackupMetric.GAP: max(gaps),
+    }
 
 
 def publish_metric(book: Book, node: str, metric: BackupMetric, at: datetime) -> None:

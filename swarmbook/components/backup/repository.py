@@ -13,7 +13,7 @@ from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.text import shell_quoted
 from swarmbook.book.book import Book
-from swarmbook.components.backup.restic import Contents
+from swarmbook.components.backup.restic import Contents, damaged_repository_error
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.checks import Table
 from swarmbook.model.phases import PhaseId
@@ -56,8 +56,8 @@ def _source_to_restore(book: Book) -> tuple[Cluster, Params] | None:
     return source, source_params
 
 
-def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
-    """Return the cluster's backup repository. The lock timeout ``lock_s`` defaults to ``backup_timeout``.
+def repository_of(book: Book, timeout_s: float = 0) -> ShardedRepository:
+    """Return the cluster's backup repository. ``timeout_s`` limits the wait for a lock, and the retries of a request.
 
     A standby that restores a backup of its source gets the source's repository instead.
     """
@@ -73,7 +73,8 @@ def repository_of(book: Book, lock_s: float | None = None) -> ShardedRepository:
         repository=_address(cluster, params),
         password=password,
         timeout_s=book.params.backup_timeout,
-        lock_s=lock_s or book.params.backup_timeout,
+        lock_s=timeout_s or book.params.backup_timeout,
+        retry_s=timeout_s,
         ca=read_ca_file(params, "backup_ca_file"),
     )
     repository.on_change = partial(book.transcript.record, "here", shown=False)
@@ -86,6 +87,12 @@ def repositories_used_by(cluster: Cluster) -> list[str]:
     return file.read_text("utf-8").splitlines() if file.exists() else []
 
 
+def may_have_backups(book: Book) -> bool:
+    """Tell whether the repository may exist. This needs no restic."""
+    address = repository_address(book)
+    return ":" in address or Path(address).exists() or address in repositories_used_by(book.cluster)
+
+
 def record_repository_use(book: Book) -> None:
     """Record that the repository holds backups. If it later disappears, swarmbook will not silently recreate it."""
     used = repositories_used_by(book.cluster)
@@ -94,18 +101,23 @@ def record_repository_use(book: Book) -> None:
         write_atomic(book.cluster.folder / _REPOSITORIES_FILE, "".join(f"{each}\n" for each in (*used, address)))
 
 
-def contents_of(book: Book, *, required: bool = False, days: float | None = None) -> Contents | None:
+def contents_of(
+    book: Book, *, required: bool = False, days: float | None = None, may_be_damaged: bool = False
+) -> Contents | None:
     """List the repository's backups and segments, without generating a password.
 
     Return None if the repository has not been created yet and is not ``required``. With ``days``, the list may omit
     segments that are not needed to restore to a time within the last ``days`` days.
 
     Raises:
-        WorldError: The repository cannot be opened, or has disappeared.
+        WorldError: The repository cannot be opened, or has disappeared. Unless it ``may_be_damaged``, a snapshot that
+            cannot be read is an error too.
     """
     since = None if days is None else datetime.now(UTC) - timedelta(days=days)
     with book.cluster.read_only():
         contents = repository_of(book).contents(since)
+    if contents and contents.damage and not may_be_damaged:
+        raise damaged_repository_error(repository_address(book), contents.damage)
     used = repository_address(book) in repositories_used_by(book.cluster)
     if contents is None and (used or required):
         start_over = (
@@ -123,15 +135,20 @@ def contents_of(book: Book, *, required: bool = False, days: float | None = None
     return contents
 
 
-def contents_to_restore(book: Book, restore_to: str, owner: str) -> Contents:
-    """List the backups and enough segments to plan a restore. Listing all of an unpruned archive would be slow."""
+def contents_to_restore(book: Book, restore_to: str | None, owner: str) -> Contents:
+    """List the backups and enough segments to plan a restore. Listing all of an unpruned archive would be slow.
+
+    If ``restore_to`` is None, all segments are listed. The caller must check :attr:`Contents.damage`.
+    """
+    if restore_to is None:
+        return contents_of(book, required=True, may_be_damaged=True) or Contents()
     target = parse_target(restore_to) if restore_to else None
     days = (datetime.now(UTC) - target.at).days + 2 if target and target.at else 0
-    contents = contents_of(book, required=True, days=min(max(days, 0), 36500)) or Contents()
+    contents = contents_of(book, required=True, days=min(max(days, 0), 36500), may_be_damaged=True) or Contents()
     if target and not target.at:
         plan = plan_restore(target, contents.snapshots, contents.segments, owner=owner, index_of=lambda _: b"")
         if isinstance(plan, Refusal):  # The target GTID may be older than the latest backup, so list the whole archive.
-            return contents_of(book, required=True) or Contents()
+            return contents_to_restore(book, None, owner)
     return contents
 
 

@@ -19,7 +19,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 from typing import IO, Any, TypeVar
@@ -124,6 +124,8 @@ _DAMAGE_PATTERN = re.compile(
 _UNREACHABLE_PATTERN = re.compile(
     r"unable to open config file|dial tcp|connection re(set|fused)|permission denied|x509: "
 )
+#: Matches the warnings with which restic leaves snapshots out of a listing, although it exits with 0.
+_OMITTED_SNAPSHOTS_PATTERN = re.compile(r'^.*(?:Ignoring "|could not load snapshot).*$', re.M)
 #: The commands that change the repository.
 _CHANGING_COMMANDS = ("init", "backup", "forget", "prune", "unlock")
 #: A check reads a random part of the stored data, by default of this size.
@@ -154,6 +156,8 @@ class Contents:
     failed_test_times: list[datetime] = field(default_factory=list)
     #: The times of the successful test restores that have compared rows with the cluster's.
     proof_times: list[datetime] = field(default_factory=list)
+    #: restic's warning if it could not read some snapshots. The lists are then incomplete.
+    damage: str = ""
 
     def until(self, now: datetime) -> Contents:
         """Omit future-dated entries, which would otherwise be mistaken for the latest entries."""
@@ -163,6 +167,7 @@ class Contents:
             [each for each in self.test_restore_times if each <= now],
             [each for each in self.failed_test_times if each <= now],
             [each for each in self.proof_times if each <= now],
+            self.damage,
         )
 
 
@@ -174,6 +179,31 @@ def read_contents(rows: Any) -> Contents:
         sorted(time for _, time, _ in snapshots_with_tag(rows, TEST_RESTORE_TAG)),
         sorted(time for _, time, _ in snapshots_with_tag(rows, FAILED_TEST_TAG)),
         sorted(time for _, time, _ in snapshots_with_tag(rows, PROOF_TAG)),
+    )
+
+
+def ids_to_forget(backups: Sequence[Snapshot], segments: Sequence[Segment]) -> list[str]:
+    """List the snapshots to remove.
+
+    Completion markers come first, so that an interrupted removal leaves no marker without its backup.
+    """
+    ids = [
+        *(each.marker for each in backups if each.marker),
+        *(each.id for each in backups),
+        *(each.id for each in segments),
+    ]
+    return list(dict.fromkeys(ids))
+
+
+def damaged_repository_error(repository: str, damage: str, alternative: str = "") -> WorldError:
+    """Build the error for an incomplete listing. ``alternative`` names what works without a repair."""
+    repair = "correct the permissions of that file in snapshots/, restore it from a copy, or move it away"
+    return WorldError(
+        "the repository has a snapshot that cannot be read, so its latest backup is unknown",
+        where=f"the repository {repository}",
+        seen=damage,
+        next="; or ".join(filter(None, [alternative, repair])),
+        code=Code.SNAPSHOT_DAMAGED,
     )
 
 
@@ -199,6 +229,8 @@ class Restic:
         self._timeout_s = timeout_s
         self._lock_s = lock_s
         self._retry_s = retry_s
+        #: restic's warning if the last listing was incomplete.
+        self._damage = ""
 
     # -- reading -------------------------------------------------------------------------------------------------
 
@@ -210,12 +242,19 @@ class Restic:
         Raises:
             WorldError: The repository is unreachable, the password is wrong, or the output cannot be parsed.
         """
-        return self.snapshots(SNAPSHOT_TAGS, read_contents)
+        contents = self.snapshots(SNAPSHOT_TAGS, read_contents)
+        return contents and replace(contents, damage=self._damage)
 
     def snapshots(self, tags: Sequence[str], parse: Callable[[Any], T]) -> T | None:
         """List the snapshots that have any of the tags, and convert them with ``parse``. See :meth:`contents`."""
         marks = [argument for mark in tags for argument in ("--tag", mark)]
-        code, out, stderr = self._call("snapshots", "--no-lock", "--json", *marks)
+        # Another process that removes snapshots causes the same warning as damage, so list again after a warning.
+        for _ in range(2):
+            code, out, stderr = self._call("snapshots", "--no-lock", "--json", *marks)
+            omitted = _OMITTED_SNAPSHOTS_PATTERN.search(stderr)
+            self._damage = mask(omitted[0][:_MAX_OUTPUT_CHARS]) if omitted else ""
+            if not omitted:
+                break
         if code == 10 or (code == 1 and _MISSING_REPOSITORY_PATTERN.search(stderr)):
             return None
         if code != 0:
@@ -351,14 +390,7 @@ class Restic:
             while chunk := self._read_chunk(process.stdout.fileno(), stall_s):
                 yield chunk
             if (exit_code := self._wait(process, err)) != 0:
-                stderr = _read(err)
-                # From a server, an early end of file can be a lost connection.
-                is_truncated = "EOF" in stderr and ":" not in self.repository.partition("/")[0]
-                is_damaged = (is_truncated or _DAMAGE_PATTERN.search(stderr)) and not _UNREACHABLE_PATTERN.search(
-                    stderr
-                )
-                code = Code.SNAPSHOT_DAMAGED if is_damaged else Code.REPOSITORY_FAILED
-                raise self._error("the snapshot cannot be read completely", exit_code, stderr, code)
+                raise self._stream_error(exit_code, _read(err))
 
     def back_up(self, template: Snapshot, produce: Callable[[Callable[[bytes], None]], Snapshot]) -> Snapshot:
         """Store a backup's stream, and then its completion marker.
@@ -458,6 +490,13 @@ class Restic:
                 raise self._error(f"restic {arguments[0]} failed", code, stderr)
 
         self.retry_while_locked(attempt_once)
+
+    def _stream_error(self, exit_code: int, stderr: str) -> WorldError:
+        # From a server, an early end of file can be a lost connection.
+        is_truncated = "EOF" in stderr and ":" not in self.repository.partition("/")[0]
+        is_damaged = (is_truncated or _DAMAGE_PATTERN.search(stderr)) and not _UNREACHABLE_PATTERN.search(stderr)
+        code = Code.SNAPSHOT_DAMAGED if is_damaged else Code.REPOSITORY_FAILED
+        return self._error("the snapshot cannot be read completely", exit_code, stderr, code)
 
     def _error(self, what: str, exit_code: int, stderr: str, code: Code = Code.REPOSITORY_FAILED) -> WorldError:
         stderr = _GO_STACK_FRAME.sub("", stderr)

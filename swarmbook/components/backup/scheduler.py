@@ -1,7 +1,8 @@
 """Take backups, test them and archive binary logs on a schedule, in a container beside each member.
 
 The schedulers elect no leader. Each one reads the repository and does the work that is overdue, after a delay that
-depends on its rank. If two act at once, the repository only holds a duplicate.
+depends on its rank. If two act at once, the repository only holds a duplicate. By default, each scheduler has its own
+repository on its node, and therefore does all the work for that repository.
 """
 
 from __future__ import annotations
@@ -46,8 +47,10 @@ from swarmbook.components.backup.logs import (
 )
 from swarmbook.components.backup.mbstream import InvalidBackupStream, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric, archive_metrics
+from swarmbook.components.backup.node_storage import NODE_REPOSITORY, NodeStorage, latest_size
 from swarmbook.components.backup.relay_log import FAILED_PROOFS, RelayLog
 from swarmbook.components.backup.restic import BACKUP_FILE, FAILED_TEST_TAG, PROOF_TAG, TEST_RESTORE_TAG, Contents
+from swarmbook.components.backup.round_requests import RoundRequests
 from swarmbook.components.backup.sample_digests import can_replay, sample_member
 from swarmbook.components.backup.shards import ShardedRepository
 from swarmbook.model.archive import Segment, Span
@@ -86,6 +89,12 @@ _PROMOTED_PROBE = Probe(
 )
 #: Seconds for which restic may retry a request. The scheduler cannot report the failure until restic exits.
 _RETRY_S = 30
+#: The number of consecutive failures at which `swarmbook status` fails. A member's restart can cause one.
+_REPORTED_FAILURES = 2
+
+
+class _MemberNotReady(WorldError):
+    """The member does not serve. That is not a failure of the backups."""
 
 
 @dataclass(frozen=True)
@@ -174,9 +183,9 @@ def retry_delay_s(schedule: Schedule, failures: int, took_s: float) -> float:
 
 
 class Scheduler:
-    """One member's scheduler. ``login`` and ``password`` are those of the repository."""
+    """One member's scheduler. ``login`` and ``password`` are those of the repository. A node's own has no login."""
 
-    def __init__(self, schedule: Schedule, login: Secret, password: Secret) -> None:
+    def __init__(self, schedule: Schedule, login: Secret | None, password: Secret) -> None:
         self.schedule = schedule
         self._login = login
         self._restic = ShardedRepository(
@@ -192,23 +201,57 @@ class Scheduler:
         self._listing = ShardedRepository(
             schedule.repository, password, schedule.wait_s / 3, ca=schedule.ca, retry_s=_RETRY_S
         )
+        is_on_node = schedule.repository == NODE_REPOSITORY
+        self._storage = NodeStorage(self._restic, schedule.owner, schedule.archive_days) if is_on_node else None
+        self._requests: RoundRequests | None = None
         self._cleaned_for = ""
+        self._failed_rounds = 0
+        self._damage = ""
+        self._oldest_backup: datetime | None = None
         #: By task: the number of consecutive failures, and the time of the next attempt.
         self._failures = dict.fromkeys(("backup", "shard", *(["restore"] if schedule.tests else [])), (0, 0.0))
         self._restoring_at = 0.0
         self._worker = threading.Thread()
         self._overdue = 0
-        self._status: dict[str, str] = {"protection": "", "error": "", "backup_error": "", "backup": "", "archive": ""}
+        self._status = dict.fromkeys(
+            ("protection", "error", "backup_error", "backup", "archive", "failing", "exempt"), ""
+        )
 
     def run(self) -> None:
         """Run one round per archiving interval, forever."""
         threading.Thread(target=self._monitor_binlog_size, daemon=True).start()
+        self._requests = RoundRequests()
         while True:
             started = time.monotonic()
-            self._attempt("error", self.run_round)
+            self._attempt("error", self._run_counted_round)
             # Run the rounds more often until the first backup exists, because the deployment waits for that backup.
-            hurry = not self._status["backup"] and not self._status["backup_error"]
-            time.sleep(max((5 if hurry else self.schedule.archive_s) - (time.monotonic() - started), 1))
+            hurry = not any(self._status[key] for key in ("backup", "backup_error", "exempt"))
+            delay_s = max((5 if hurry else self.schedule.archive_s) - (time.monotonic() - started), 1)
+            if self._requests.wait(delay_s):
+                # The operator may have repaired the cause of a failed backup, so do not delay the next attempt.
+                self._failures["backup"] = self._failures["backup"][0], 0.0
+                self._status["backup_error"] = ""
+                if self._storage:
+                    self._storage.postpone_expiry()
+
+    def _run_counted_round(self) -> None:
+        try:
+            self.run_round()
+            self._failed_rounds = 0
+        except _MemberNotReady:
+            raise
+        except Exception:
+            self._failed_rounds += 1
+            raise
+        finally:
+            self._publish_tasks()
+
+    def _lasting_failure(self) -> str:
+        if self._failed_rounds >= _REPORTED_FAILURES:
+            return self._status["error"]
+        if self._failures["backup"][0] >= _REPORTED_FAILURES:
+            return self._status["backup_error"]
+        return self._damage and f"a snapshot cannot be read: {self._damage}"
 
     def _attempt(self, key: str, work: Callable[[], None]) -> bool:
         message = ""
@@ -223,6 +266,7 @@ class Scheduler:
             logging.error("%s: %s", key, sanitize_text(message))
         if key in self._status:
             self._status[key] = message
+        self._status["failing"] = self._lasting_failure()
         _write_report(Path(STATUS), json.dumps(self._status))
         return not message
 
@@ -231,6 +275,8 @@ class Scheduler:
         failures = self._failures[task][0] + 1
         if self._attempt(f"{task}_error", work):
             self._failures[task] = 0, 0.0
+            if self._requests:
+                self._requests.send()  # to report the result, and to archive after a first backup
         else:
             now = time.monotonic()
             self._failures[task] = failures, now + retry_delay_s(self.schedule, failures, now - started)
@@ -251,11 +297,15 @@ class Scheduler:
         busy = self._worker.is_alive()
         since = now - timedelta(days=schedule.archive_days)
         contents = self._listing.contents(since)
+        if contents is None and self._storage:
+            self._storage.create()
+            contents = Contents()
         if contents is None:
             raise WorldError(
                 "the repository was not found", seen=schedule.repository, next="swarmbook run PARAMS --only 11"
             )
-        if self._status["protection"] != APPEND_ONLY:
+        self._damage = contents.damage
+        if self._login and self._status["protection"] != APPEND_ONLY:
             self._status["protection"] = protection_status(
                 schedule.repository, self._login.reveal(), schedule.wait_s, schedule.ca
             )
@@ -263,9 +313,14 @@ class Scheduler:
             case [[writable, cluster_uuid], [_, "Synced" | "Donor/Desynced"]] if log := self._position():
                 pass
             case _:
-                raise WorldError(
+                raise _MemberNotReady(
                     "the member is not ready", seen=" ".join(map(" ".join, state)), next="swarmbook status PARAMS"
                 )
+        # A backup pauses the commits of its member, and the readers' nodes hold the same data.
+        is_exempt = self._storage is not None and writable == "1" and schedule.has_readers
+        self._status["exempt"] = "the writer takes no backups" if is_exempt else ""
+        if self._storage and not busy:
+            contents = self._storage.tidy(contents, takes_backups=not is_exempt)
         owner = schedule.owner
         members = {schedule.node: Member("", log)}
         chain = find_chain(self.ask, members, contents, owner, log)
@@ -299,9 +354,12 @@ class Scheduler:
         started = history_start(own_backups)
         tested = [at for at in contents.test_restore_times if started is None or at >= started]
         untested = last if last and restore_due(last, tested, now) else None
-        self._start_worker(needed, untested, busy=busy, writable=writable == "1")
+        is_first = self._storage is not None and last is None
+        self._start_worker(needed and not is_exempt, untested, busy=busy, writable=writable == "1", at_once=is_first)
         add_shard = self._may_start("shard", needed=self._listing.is_full)
-        self._publish_tasks(oldest_backup=own_backups[0].time if own_backups else now)
+        self._oldest_backup = own_backups[0].time if own_backups else None
+        if self._storage and bases:
+            self._storage.require_reserve(latest_size(contents))
         run = ArchiveRun(
             source=self,
             restic=shard,
@@ -342,8 +400,10 @@ class Scheduler:
             unarchived = self.ask(node, binlogs_probe("", log.domain, archived, rotate=False))[0].name
             self.ask(node, log_sizes_probe("", first_log_to_keep(sizes, unarchived, max_bytes)))
 
-    def _start_worker(self, needs_backup: bool, untested: Snapshot | None, *, busy: bool, writable: bool) -> None:
-        """Start a backup, or else a test restore, if it is this scheduler's turn."""
+    def _start_worker(
+        self, needs_backup: bool, untested: Snapshot | None, *, busy: bool, writable: bool, at_once: bool = False
+    ) -> None:
+        """Start a backup, or else a test restore, if it is this scheduler's turn or the task is needed ``at_once``."""
         tasks: list[tuple[str, Callable[[], None]]] = []
         if self._may_start("backup", needed=needs_backup):
             tasks.append(("backup", self._back_up))
@@ -351,7 +411,7 @@ class Scheduler:
         if untested and may_restore and not needs_backup and not (writable and self.schedule.has_readers):
             tasks.append(("restore", lambda: self._test_restore(untested)))
         self._overdue = self._overdue + 1 if tasks and not busy and not self._any_scheduler_busy() else 0
-        if backup_due(self.schedule, self._overdue, writable=writable):
+        if backup_due(self.schedule, self._overdue, writable=writable) or (at_once and tasks and not busy):
             self._overdue = 0
             busy = True
             self._worker = threading.Thread(target=self._run_task, name=tasks[0][0], args=tasks[0], daemon=True)
@@ -438,13 +498,33 @@ class Scheduler:
             chain = find_chain(self.ask, members, contents, schedule.owner, log)
             replicated = cluster_replicated_gtids(members)
             metadata = replace(template, source=log.source, replicated_gtids=replicated, chain=chain.number)
-            backup = copy_backup(partial(self._stream, _BACKUP_COMMAND), write, metadata)
+            backup = copy_backup(
+                partial(self._stream, _BACKUP_COMMAND), self._within_reserve(write, contents), metadata
+            )
             return with_fingerprint(self.ask, schedule.node, member, backup)
 
         with _listen_on_busy_port():
             contents = self._restic.contents(now) or Contents()
-            result = self._restic.back_up(template, copy)
+            try:
+                result = self._restic.back_up(template, copy)
+            except Exception as error:
+                if self._storage:
+                    self._storage.discard_failed_backup(error)
+                raise
         logging.info("backup complete at %s: %d bytes", result.position, result.size)
+
+    def _within_reserve(self, write: Callable[[bytes], None], contents: Contents) -> Callable[[bytes], None]:
+        """Return a sink that stops a backup before it takes the reserve of the node's disk."""
+        written = 0
+
+        def checked(chunk: bytes) -> None:
+            nonlocal written
+            written += len(chunk)
+            if self._storage:
+                self._storage.require_reserve(max(written, latest_size(contents)))
+            write(chunk)
+
+        return checked
 
     def _publish(self, backup: Snapshot | None, segment: Segment | None, tested: Sequence[datetime]) -> None:
         """Report the latest backup, segment and test restore, regardless of which scheduler stored them."""
@@ -479,8 +559,10 @@ class Scheduler:
         lines = (self._sample(metric, at.timestamp()) for metric, at in times.items())
         _write_report(Path(METRICS, "archive.prom"), "".join(lines))
 
-    def _publish_tasks(self, oldest_backup: datetime) -> None:
+    def _publish_tasks(self) -> None:
+        oldest_backup = self._oldest_backup or datetime.now(UTC)
         lines = [self._sample(BackupMetric.FAILURES, count, task=task) for task, (count, _) in self._failures.items()]
+        lines.append(self._sample(BackupMetric.FAILURES, self._failed_rounds, task="archive"))
         lines.append(self._sample(BackupMetric.RESTORING, self._restoring_at))
         lines.append(self._sample(BackupMetric.OLDEST, oldest_backup.timestamp()))
         _write_report(Path(METRICS, "tasks.prom"), "".join(lines))
@@ -547,14 +629,19 @@ def _write_report(path: Path, text: str) -> None:
         new.replace(path)
 
 
+def _read_secret(name: str) -> Secret:
+    return Secret(name, Path("/run/secrets", name).read_text("utf-8"))
+
+
 def _main() -> None:
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
     shutil.rmtree(os.environ["TMPDIR"], ignore_errors=True)
     os.mkdir(os.environ["TMPDIR"])
     schedule = Schedule(**json.loads(os.environ["SCHEDULE"]))
-    login, password = (Secret(name, Path("/run/secrets", name).read_text("utf-8")) for name in ("login", "password"))
-    os.environ.update(environment(schedule.repository, login.reveal()))
-    Scheduler(schedule, login, password).run()
+    login = None if schedule.repository == NODE_REPOSITORY else _read_secret("login")
+    if login:
+        os.environ.update(environment(schedule.repository, login.reveal()))
+    Scheduler(schedule, login, _read_secret("password")).run()
 
 
 if __name__ == "__main__":

@@ -7,7 +7,8 @@ from dataclasses import asdict
 from pathlib import PurePosixPath
 from typing import Any
 
-from swarmbook.agent.paths import ROOT
+from swarmbook.agent.paths import BACKUPS_FOLDER, ROOT
+from swarmbook.components.backup.node_storage import NODE_REPOSITORY
 from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.backup.scheduler import METRICS, STATUS, Schedule
 from swarmbook.components.galera.data import data_folder
@@ -35,8 +36,20 @@ def metrics_folder(params: Params) -> str:
     return f"/etc/swarmbook/metrics-{backup_stack(params)}"
 
 
+def repository_folder(params: Params) -> str:
+    """Return the folder of a node's own repository. It is beside the data directory, which a restore replaces."""
+    return f"{data_folder(params)}/{BACKUPS_FOLDER}"
+
+
+def scheduled_nodes(params: Params) -> list[str]:
+    """List the nodes that run a scheduler."""
+    return params.members() if params.schedules_backups() else []
+
+
 def node_repository(params: Params) -> str:
-    """Return the address at which the nodes reach the repository."""
+    """Return the address at which the schedulers reach their repository."""
+    if not params.schedules_to_repository():
+        return NODE_REPOSITORY
     return params.backup_node_repository or params.backup_repository
 
 
@@ -47,7 +60,8 @@ def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str
     # Applications tend to use the first members, so the last member is the first choice for backups.
     ranks = [f"{name}_{node}" for node in reversed(params.members())]
     settings = [line for key, line in shared_settings(params).items() if _DATADIR_SETTINGS.fullmatch(key)]
-    for node in params.members():
+    own_repository = {"type": "bind", "source": repository_folder(params), "target": NODE_REPOSITORY}
+    for node in scheduled_nodes(params):
         schedule = Schedule(
             cluster=params.cluster,
             database=params.mariadb_cluster_name,
@@ -60,9 +74,9 @@ def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str
             archive_days=params.archive_days,
             timeout_s=params.backup_timeout,
             wait_s=params.wait_timeout,
-            ca=read_ca_file(params, "backup_ca_file"),
+            ca=read_ca_file(params, "backup_ca_file") if params.schedules_to_repository() else "",
             tests=params.backup_test_restores,
-            has_readers=params.with_endpoint and len(ranks) > 1,
+            has_readers=params.with_endpoint and len(ranks) + len(params.without) > 1,
             settings=settings,
             binlog_max_mb=params.mariadb_binlog_max_mb if params.mariadb_binlog_days else 0,
         )
@@ -82,6 +96,7 @@ def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str
                 {"type": "bind", "source": metrics_folder(params), "target": METRICS},
                 {"type": "volume", "source": "data", "target": "/var/cache/backup"},
                 {"type": "tmpfs", "target": str(PurePosixPath(STATUS).parent), "tmpfs": {"size": 1 << 20}},
+                *([] if params.schedules_to_repository() else [own_repository]),
             ],
             "deploy": {
                 "endpoint_mode": "dnsrr",

@@ -20,7 +20,6 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import Secret
 from swarmbook.base.text import shell_quoted
 from swarmbook.components.backup.restic import CHECKED_MB, SNAPSHOT_TAGS, Contents, Restic, read_contents
-from swarmbook.model.archive import Segment
 from swarmbook.model.snapshots import in_commit_order, snapshots_with_tag
 
 SHARD_SEGMENTS = 1000
@@ -52,7 +51,7 @@ class ShardedRepository(Restic):
         #: The shard for new segments (empty for the main repository) and whether it is full, as of the last listing.
         self.open_shard = ""
         self.is_full = False
-        self._closed: dict[_Pointer, list[Segment]] = {}
+        self._closed: dict[_Pointer, Contents] = {}
         self._unannounced = ""
 
     def shard(self, name: str) -> Restic:
@@ -81,6 +80,7 @@ class ShardedRepository(Restic):
         if listing is None:
             return None
         main, pointers = listing
+        damage = self._damage
         now = datetime.now(UTC)
         earlier = [each for each in main.snapshots if since and each.complete and each.completed_at <= since]
         bases = {each.owner: each.time for each in in_commit_order(earlier)}
@@ -94,16 +94,17 @@ class ShardedRepository(Restic):
             if closed and start and successor.time + _SHARD_OVERLAP < start:
                 self._closed.pop(pointer, None)
                 continue
-            own = self._closed[pointer] if pointer in self._closed else self._segments(pointer)
-            segments += own
-            if closed:
+            own = self._closed.get(pointer) or self._shard_contents(pointer)
+            segments += own.segments
+            damage = damage or own.damage
+            if closed and not own.damage:
                 self._closed[pointer] = own
-            elif pointer.time <= now:
+            elif not closed and pointer.time <= now:
                 open_shard = pointer.name
-                size = len(own)
+                size = len(own.segments)
         self.open_shard = open_shard
         self.is_full = size >= SHARD_SEGMENTS
-        return replace(main, segments=sorted(segments, key=lambda each: (each.time, each.id)))
+        return replace(main, segments=sorted(segments, key=lambda each: (each.time, each.id)), damage=damage)
 
     def add_shard(self, cluster: str) -> None:
         """Create the next shard. Its name is random, because two clients must never initialize the same repository."""
@@ -130,7 +131,7 @@ class ShardedRepository(Restic):
             self.shard(shard).forget(own)
         pointers = self._pointers() if by_shard else []
         for pointer, successor in pairwise(pointers):
-            if successor.time >= datetime.now(UTC) - _SHARD_OVERLAP or self._segments(pointer):
+            if successor.time >= datetime.now(UTC) - _SHARD_OVERLAP or not self._is_empty(pointer):
                 break
             if pointer.name not in by_shard:  # An interrupted run may have left unused data in this shard.
                 self.shard(pointer.name).prune()
@@ -149,7 +150,11 @@ class ShardedRepository(Restic):
     def _pointers(self) -> list[_Pointer]:
         return self.snapshots([POINTER_TAG], _read_pointers) or []
 
-    def _segments(self, pointer: _Pointer) -> list[Segment]:
+    def _is_empty(self, pointer: _Pointer) -> bool:
+        contents = self._shard_contents(pointer)
+        return not contents.segments and not contents.damage
+
+    def _shard_contents(self, pointer: _Pointer) -> Contents:
         shard = self.shard(pointer.name)
         give_up = (
             f"to continue without its binary logs: restic -r {shell_quoted(self.repository)} forget {pointer.id[:8]}"
@@ -168,4 +173,5 @@ class ShardedRepository(Restic):
                 next=f"make that directory available, and repeat the command; if it is lost, {give_up}",
                 code=Code.REPOSITORY_FAILED,
             )
-        return [replace(each, id=f"{each.id}@{pointer.name}") for each in contents.segments]
+        segments = [replace(each, id=f"{each.id}@{pointer.name}") for each in contents.segments]
+        return Contents(segments=segments, damage=contents.damage and f"{pointer.name}: {contents.damage}")

@@ -20,14 +20,14 @@ _DUMP_OPTIONS = (
 )  # fmt: skip
 _END_MARKER = "end of the dump"
 _QUOTED_TABLE_NAME = QUOTED_IDENTIFIER.format("t.name")
-#: An SQL condition that selects the table named in @table, or all tables if that variable is empty.
-_TABLE_FILTER = "TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY TABLE_NAME)"
+#: An SQL condition that selects the tables that @tables lists in hexadecimal, or all tables if that variable is empty.
+_TABLE_FILTER = "TABLE_SCHEMA = DATABASE() AND (@tables = '' OR FIND_IN_SET(HEX(TABLE_NAME), @tables))"
 
 # Drops the selected views, and the foreign keys to tables that are not being copied. Such a key would make a copied
 # table a child of a live table.
 _DROP_EXTERNAL_KEYS = f"""FOR t IN (SELECT DISTINCT BINARY TABLE_NAME, TABLE_NAME AS name, CONSTRAINT_NAME AS id
   FROM information_schema.KEY_COLUMN_USAGE WHERE {_TABLE_FILTER} AND REFERENCED_TABLE_NAME IS NOT NULL
-    AND NOT (BINARY REFERENCED_TABLE_SCHEMA = DATABASE() AND @table IN ('', BINARY REFERENCED_TABLE_NAME))) DO
+    AND NOT (BINARY REFERENCED_TABLE_SCHEMA = DATABASE() AND (@tables = '' OR FIND_IN_SET(HEX(REFERENCED_TABLE_NAME), @tables)))) DO
   EXECUTE IMMEDIATE CONCAT('ALTER TABLE ', {_QUOTED_TABLE_NAME}, ' DROP FOREIGN KEY ', {QUOTED_IDENTIFIER.format("t.id")});
 END FOR//
 FOR t IN (SELECT TABLE_NAME AS name FROM information_schema.TABLES WHERE {_TABLE_FILTER} AND TABLE_TYPE = 'VIEW') DO
@@ -76,24 +76,25 @@ class Database:
             "docker exec -i @{container} @{words}", container=self.container, words=[program, *self.login, *options]
         )
 
-    def query(self, sql: str, table: str = "") -> list[str]:
+    def query(self, sql: str, tables: Sequence[str] = ()) -> list[str]:
         """Run statements that end in ``//``, and return their rows."""
         session = f"{SESSION_SETTINGS}, sql_quote_show_create = 1, system_versioning_alter_history = KEEP, foreign_key_checks = 0, check_constraint_checks = 0"
+        selected = ",".join(name.encode().hex().upper() for name in tables)
         options = ["--batch", "--skip-column-names", "--default-character-set=utf8mb4", "--delimiter=//"]
         script = sh(
             "printf '%s' @{sql} | @!{client}",
-            sql=f"{session}, @table = '{table}'//\n{sql}",
+            sql=f"{session}, @tables = '{selected}'//\n{sql}",
             client=self.command("mariadb", *options),
         )
         return self.host.run(script, timeout_s=self.timeout_s).stdout.split("\n")[:-1]
 
-    def query_in_database(self, sql: str, table: str) -> list[str]:
+    def query_in_database(self, sql: str, tables: Sequence[str] = ()) -> list[str]:
         """Run statements in this database."""
-        return self.query(f"USE `{self.name}`//\n{sql}", table)
+        return self.query(f"USE `{self.name}`//\n{sql}", tables)
 
     def collation(self) -> str:
         """Return the database's default collation."""
-        (name,) = self.query_in_database("SELECT @@collation_database//", "")
+        (name,) = self.query_in_database("SELECT @@collation_database//")
         return name
 
     def tables(self) -> list[str]:
@@ -104,28 +105,29 @@ class Database:
         )
 
 
-def copy_tables(source: Database, target: Database, table: str) -> str:
-    """Copy one table, or all tables if ``table`` is empty. Return why the copy is incomplete; empty if it is exact.
+def copy_tables(source: Database, target: Database, tables: Sequence[str], *, keeps_sequences: bool = False) -> str:
+    """Copy tables, or all tables if none is given. Return why the copy is incomplete; empty if it is exact.
 
-    The source's tables are altered, so the source must be disposable.
+    The source's tables are altered, so the source must be disposable. With ``keeps_sequences``, the columns' defaults
+    keep using the sequences of the original database.
     """
-    source.query_in_database(_DROP_EXTERNAL_KEYS, table)
-    set_defaults = _detach_sequences(source, target, table)
-    expected = set(source.query_in_database(_TABLE_DIGESTS_SQL, table))
-    if problem := _transfer(source, target, table, "--no-data"):
+    source.query_in_database(_DROP_EXTERNAL_KEYS, tables)
+    set_defaults = "" if keeps_sequences else _detach_sequences(source, target, tables)
+    expected = set(source.query_in_database(_TABLE_DIGESTS_SQL, tables))
+    if problem := transfer(source, target, tables, ["--no-data"]):
         return problem
-    source.query_in_database(_FLOATS_TO_DOUBLES, table)
-    if problem := _transfer(source, target, table, "--no-create-info", "--complete-insert"):
+    source.query_in_database(_FLOATS_TO_DOUBLES, tables)
+    if problem := transfer(source, target, tables, ["--no-create-info", "--complete-insert"]):
         return problem
     if set_defaults:
-        target.query_in_database(set_defaults, "")
+        target.query_in_database(set_defaults)
     different = sorted(
-        {row.rpartition("\t")[0] for row in expected ^ set(target.query_in_database(_TABLE_DIGESTS_SQL, ""))}
+        {row.rpartition("\t")[0] for row in expected ^ set(target.query_in_database(_TABLE_DIGESTS_SQL, tables))}
     )
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
 
 
-def _detach_sequences(source: Database, target: Database, table: str) -> str:
+def _detach_sequences(source: Database, target: Database, tables: Sequence[str]) -> str:
     """Remove the source's defaults that use sequences. Return the statements that set them on the target.
 
     Such a default names the sequence's database, so a copied table would use the live sequence. A default is not set
@@ -133,7 +135,7 @@ def _detach_sequences(source: Database, target: Database, table: str) -> str:
     """
     detach = ""
     attach = ""
-    for row in source.query_in_database(_SEQUENCE_DEFAULTS, table):
+    for row in source.query_in_database(_SEQUENCE_DEFAULTS, tables):
         *encoded, nullable = row.split("\t")
         alter, default = (bytes.fromhex(text).decode(errors="replace") for text in encoded)
         databases = {call["database"] for call in _SEQUENCE_CALL.finditer(default) if call["function"]}
@@ -141,10 +143,10 @@ def _detach_sequences(source: Database, target: Database, table: str) -> str:
             continue
         # DROP DEFAULT would fail for an invisible column.
         detach += f"{alter} SET DEFAULT {'NULL' if nullable == 'YES' else 0}//\n"
-        if not table and databases == {f"`{source.name}`"}:
+        if not tables and databases == {f"`{source.name}`"}:
             attach += f"{alter} SET DEFAULT ({_with_sequences_in(target.name, default)})//\n"
     if detach:
-        source.query_in_database(detach, table)
+        source.query_in_database(detach, tables)
     return attach
 
 
@@ -155,8 +157,10 @@ def _with_sequences_in(database: str, expression: str) -> str:
     return _SEQUENCE_CALL.sub(redirect, expression)
 
 
-def _transfer(source: Database, target: Database, table: str, *options: str) -> str:
-    """Pipe a dump into the target. Return why that failed, or an empty string."""
+def transfer(
+    source: Database, target: Database, tables: Sequence[str], options: Sequence[str], *, force: bool = False
+) -> str:
+    """Pipe a dump into the target. Return why that failed, or an empty string. ``force`` continues after an error."""
     # A session copies the global max_allowed_packet when it connects. So raise the global value, reconnect, and then
     # set the global value back.
     (limit,) = target.query("SELECT @@GLOBAL.max_allowed_packet//")
@@ -165,7 +169,8 @@ def _transfer(source: Database, target: Database, table: str, *options: str) -> 
     )
     # Docker forgets an exit code after five minutes, and the load may finish much later than the dump. A successful
     # dump therefore ends with a statement that prints a marker.
-    words = ["mariadb-dump", *source.login, *_DUMP_OPTIONS, *options, "--", source.name, *([table] if table else [])]
+    forced = ["--force"] if force else []
+    words = ["mariadb-dump", *source.login, *_DUMP_OPTIONS, *options, *forced, "--", source.name, *tables]
     dump = sh("@{words} && echo @{statement}", words=words, statement=f"SELECT '{_END_MARKER}';")
     pipeline = sh(
         "{ echo @{reconnect}; docker exec @{container} sh -c @{dump}; } | @!{load}",
@@ -173,9 +178,9 @@ def _transfer(source: Database, target: Database, table: str, *options: str) -> 
         container=source.container,
         dump=dump,
         load=target.command(
-            "mariadb", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4", target.name
+            "mariadb", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4", *forced, target.name
         ),
     )
     result = source.host.run(pipeline, check=False, timeout_s=source.timeout_s)
-    complete = result.ok and _END_MARKER in result.stdout
+    complete = result.ok and _END_MARKER in result.stdout and not (force and "ERROR" in result.stderr)
     return "" if complete else mask(result.stderr[-2000:]) or f"the dump is incomplete; exit code {result.exit}"

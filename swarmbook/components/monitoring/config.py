@@ -61,7 +61,7 @@ def required_metrics(params: Params) -> dict[str, int]:
         'swarmbook_certificate_end_seconds{job="member"}',
     )
     required = dict.fromkeys(of_nodes, len(params.nodes)) | dict.fromkeys(of_members, len(params.members()))
-    if params.with_backups:
+    if params.schedules_backups():
         database = f'{{database="{params.mariadb_cluster_name}"}}'
         required[f"swarmbook_backup_last_scheduled_seconds{database}"] = 1
         required[f"swarmbook_backup_failures{database}"] = 1
@@ -89,8 +89,8 @@ def rules_yaml(params: Params, params_file: str = "") -> str:
         "days": max(expiry_alert_days(params), 2 * page_days),
         "page_days": page_days,
         "database": params.mariadb_cluster_name,
-        "verified": 8 * 24 if params.with_backups else 26,
-        "verify": "--maintain --verify" if params.with_backups else "--verify",
+        "verified": 8 * 24 if params.schedules_backups() else 26,
+        "verify": "--maintain --verify" if params.schedules_to_repository() else "--verify",
         "scheduled": 2 * params.backup_hours,
         "retained": params.backup_days + 30,
     }

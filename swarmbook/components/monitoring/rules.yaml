@@ -383,7 +383,7 @@ groups:
           max by (task, node) (swarmbook_backup_failures{database="@{database}"}) > 0
           and on (task) sum by (task) (swarmbook_backup_failures{database="@{database}"}) >= 3
         for: "@{for}"
-        labels: {severity: ticket}
+        labels: {severity: page}
         annotations:
           what: 'The scheduled task "{{ $labels.task }}" keeps failing.'
           next: "swarmbook ssh {{ $labels.node }} 'docker logs --tail 20 $(docker ps -qf name=@{database}_backup_)'"

@@ -9,7 +9,7 @@ RUN set -eu; \
     groupadd --system --gid 999 mysql; \
     useradd --system --uid 999 --gid mysql --home-dir /var/cache/backup --no-create-home --shell /usr/sbin/nologin mysql; \
     apt-get update -q; \
-    apt-get install -q -y --no-install-recommends mariadb-backup mariadb-client-core mariadb-server-core restic curl ca-certificates python3; \
+    apt-get install -q -y --no-install-recommends mariadb-backup mariadb-client-core mariadb-server-core restic zstd curl ca-certificates python3; \
     # Test restores need the server's plugins, and archiving needs mariadb-binlog, but not the dependencies of their packages.
     version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
     cd /tmp; \

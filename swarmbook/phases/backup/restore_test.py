@@ -14,6 +14,7 @@ from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
 from swarmbook.book.lease import lock_nodes
 from swarmbook.book.step import look
+from swarmbook.components.backup.archiving import archived
 from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space, require_series
 from swarmbook.components.backup.logs import BinlogPosition, Member
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
@@ -37,7 +38,6 @@ from swarmbook.components.images.delivery import deployed_image
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import Coverage, Refusal, RestorePlan, coverage_of
 from swarmbook.model.snapshots import Snapshot, select_snapshot
-from swarmbook.phases.backup.archiving import archived
 from swarmbook.phases.backup.step import backup_taken_by
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host

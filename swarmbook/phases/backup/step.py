@@ -15,6 +15,7 @@ from swarmbook.base.errors import CommandFailed, WorldError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
+from swarmbook.components.backup.archiving import archived
 from swarmbook.components.backup.chain import find_chain, with_fingerprint
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Sink, backup_command, copy_backup
@@ -30,7 +31,7 @@ from swarmbook.components.backup.repository import (
     repository_of,
     snapshots_table,
 )
-from swarmbook.components.backup.restic import Contents, Restic
+from swarmbook.components.backup.restic import Contents, Restic, ids_to_forget
 from swarmbook.components.backup.source import choose_backup_source, first_caught_up, responding_members
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
@@ -78,6 +79,7 @@ class RepositoryState:
         unreplicated_tables: Tables whose rows a backup of one member may lack.
         token: The token of the backup that this notebook has taken, if it has taken one.
         clock_lead_s: How far this computer's clock is ahead of the nodes'.
+        damage: restic's warning if it could not read some snapshots.
     """
 
     repository: str
@@ -93,6 +95,7 @@ class RepositoryState:
     takes_backup: bool = True
     token: str | None = None
     clock_lead_s: float = 0
+    damage: str = ""
 
     @property
     def superseded(self) -> list[Segment]:
@@ -142,7 +145,14 @@ def backup_taken_by(book: Book, contents: Contents) -> Snapshot | None:
 @look(hosts=0)
 def snapshots(book: Book) -> Table:
     """List the snapshots in the repository."""
-    return snapshots_table((contents_of(book, days=0) or Contents()).snapshots)
+    return snapshots_table((contents_of(book, days=0, may_be_damaged=True) or Contents()).snapshots)
+
+
+@look(hosts=1, sentence="Archived the binary logs of one member.")
+def archive(book: Book) -> Table | list[Check]:
+    """Archive the transactions committed since the last run, if binary logging is on."""
+    rows = archived(book, book.params.backup_timeout)
+    return rows or Table(["binary logs"], [["disabled, because mariadb_binlog_days is 0"]])
 
 
 class TakeBackup(Step[RepositoryState, Params]):
@@ -161,14 +171,14 @@ class TakeBackup(Step[RepositoryState, Params]):
 
     def observe(self, book: Book) -> RepositoryState:
         params = book.params
-        existing = contents_of(book, required=params.backup_maintain)
+        existing = contents_of(book, required=params.backup_maintain, may_be_damaged=True)
         contents = existing or Contents()
         refuse_reserved_repository(book, contents)
         opened = datetime.fromtimestamp(time.time() - (time.monotonic() - book.opened), UTC)
         seen = RepositoryState(
             repository_address(book), existing is not None, opened, tuple(contents.snapshots), tuple(contents.segments),
             owner=owner_of(book), takes_backup=not params.backup_maintain, token=_TOKENS.get(book),
-            clock_lead_s=_clock_lead_s(book),
+            clock_lead_s=_clock_lead_s(book), damage=contents.damage,
         )  # fmt: skip
         if not seen.takes_backup:
             return replace(seen, check_errors=repository_of(book).check(read_mb=_MAINTENANCE_CHECK_MB))
@@ -189,9 +199,9 @@ class TakeBackup(Step[RepositoryState, Params]):
         changes = [] if seen.exists else [Change("here", Action.MAKE_REPOSITORY, repository=seen.repository)]
         if seen.takes_backup and seen.current_backup is None:
             changes.append(Change(seen.source, Action.BACKUP, repository=seen.repository))
-        if seen.clock_lead_s > _MAX_CLOCK_LEAD_S:
+        if seen.clock_lead_s > _MAX_CLOCK_LEAD_S or seen.damage:
             return changes
-        if wanted.with_backups:
+        if wanted.schedules_to_repository():
             backups, segments = seen.expired_entries(wanted)
             if backups or segments:
                 names = [backup.short_id for backup in backups]
@@ -219,7 +229,7 @@ class TakeBackup(Step[RepositoryState, Params]):
             if todo.take(Action.REMOVE_MERGED):
                 ids += [each.id for each in seen.superseded]
             if todo.take(Action.EXPIRE_BACKUPS):
-                restic.forget(_ids_to_forget(*seen.expired_entries(wanted)))
+                restic.forget(ids_to_forget(*seen.expired_entries(wanted)))
             elif todo.take(Action.FORGET_BACKUPS):
                 contents = contents_of(book) or Contents()
                 # Backups with later dates must not displace the new backup. They stay until those dates have passed.
@@ -229,7 +239,7 @@ class TakeBackup(Step[RepositoryState, Params]):
                 backups, segments = expired_by_policy(
                     candidates, contents.segments, seen.owner, wanted.backup_keep, start
                 )
-                restic.forget(list(dict.fromkeys([*ids, *_ids_to_forget(backups, segments)])))
+                restic.forget(list(dict.fromkeys([*ids, *ids_to_forget(backups, segments)])))
             else:
                 # Ignore a failure, because a repository without a retention policy may be append-only. `verify` reports
                 # the snapshots that could not be removed.
@@ -255,14 +265,16 @@ class TakeBackup(Step[RepositoryState, Params]):
         if seen.clock_lead_s > _MAX_CLOCK_LEAD_S:
             lead = f"{seen.clock_lead_s / 3600:,.0f} h ahead, so no backup was removed; correct the clock"
             rows.append(Check("here", "clock", wanted="the same as the nodes'", seen=lead, ok=False))
+        if seen.damage:
+            rows.append(equal("here", "unreadable snapshots", "none", f"{seen.damage}; no backup was removed"))
         complete_count = sum(each.complete for each in seen.own_backups)
         rows.append(equal("here", "restic's check of the repository", "no errors", seen.check_errors or "no errors"))
         rows.append(Check(
             "here", "snapshots of this cluster", "1 or more, all complete",
             f"{complete_count} complete, {len(seen.own_backups) - complete_count} incomplete",
-            complete_count > 0 and (complete_count == len(seen.own_backups) or not wanted.backup_keep or wanted.with_backups),
+            complete_count > 0 and (complete_count == len(seen.own_backups) or not wanted.backup_keep or wanted.schedules_to_repository()),
         ))  # fmt: skip
-        if seen.superseded and not wanted.backup_keep and not wanted.with_backups:
+        if seen.superseded and not wanted.backup_keep and not wanted.schedules_to_repository():
             rows.append(Check(
                 "here", "redundant archive segments", "removed, unless the repository is append-only",
                 str(len(seen.superseded)), True,
@@ -281,19 +293,6 @@ class TakeBackup(Step[RepositoryState, Params]):
 
 
 take = TakeBackup()
-
-
-def _ids_to_forget(backups: list[Snapshot], segments: list[Segment]) -> list[str]:
-    """List the snapshots to remove.
-
-    Completion markers come first, so that an interrupted removal leaves no marker without its backup.
-    """
-    ids = [
-        *(each.marker for each in backups if each.marker),
-        *(each.id for each in backups),
-        *(each.id for each in segments),
-    ]
-    return list(dict.fromkeys(ids))
 
 
 #: Finds the tables that a backup may not cover. Galera replicates the rows of engines other than InnoDB only if

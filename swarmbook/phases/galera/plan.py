@@ -173,5 +173,8 @@ def _plan_startup(first: str, members: Mapping[str, Member], folder: str) -> lis
         if len(with_data) > 1 and some_run and all(member.spec for member in with_data):
             # Only wait: the members resume automatically once all of them have reported their positions to each other.
             return [Change("cluster", Action.REUNITE, seconds=RESUME_TIMEOUT_S)]
+        if len(members) == 1 and first_member.spec:
+            # After a reboot, the swarm may be between two attempts to start the only member.
+            return [Change("cluster", Action.REUNITE, seconds=RESUME_TIMEOUT_S)]
         raise no_serving_member_error(members)
     return [Change(first, Action.BOOTSTRAP)]

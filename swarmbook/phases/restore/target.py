@@ -1,48 +1,107 @@
-"""Settle a restore's target before it is planned."""
+"""Collect the members' newest logs for a restore, and check that the restore reaches their last commit."""
 
+import contextlib
+
+from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldError
 from swarmbook.base.terminal import say
-from swarmbook.base.text import format_count
 from swarmbook.book.book import Book
-from swarmbook.components.backup.repository import contents_to_restore, repository_address, require_unambiguous_latest
-from swarmbook.components.backup.restic import Contents
-from swarmbook.model.archive import describe_gtid_range
-from swarmbook.model.pitr import LATEST, RecoveryTarget, Refusal, coverage_of, end_of_archive, parse_target
-from swarmbook.model.snapshots import Snapshot, select_snapshot
-from swarmbook.phases.restore.step import restored_owner, unreachable_target_error
+from swarmbook.components.backup import choice
+from swarmbook.components.backup.archiving import archived
+from swarmbook.components.backup.locations import list_locations, node_repositories
+from swarmbook.components.backup.logs import BinlogPosition
+from swarmbook.components.backup.reports import request_rounds
+from swarmbook.components.backup.repository import may_have_backups
+from swarmbook.components.backup.source import first_caught_up, responding_members
+from swarmbook.model.phases import PhaseId
+from swarmbook.model.pitr import LATEST, parse_target
+from swarmbook.phases.restore.dropped import is_dropped
+from swarmbook.phases.restore.source import RestoreSource, find_source, latest_target, names_no_point, restored_owner
+
+#: Seconds for which a restore tries to add logs to `backup_repository`, which may be full or read-only.
+_ARCHIVE_TIMEOUT_S = 15
+
+
+def collect_logs(book: Book) -> BinlogPosition | None:
+    """Archive the members' newest logs in every repository that accepts them.
+
+    Returns:
+        The members' position before that; None if they do not serve, or write no logs.
+    """
+    if book.params.restore_cluster not in ("", book.params.cluster) or not (log := _members_position(book)):
+        return None
+    if node_repositories(book):
+        request_rounds(book)
+    if may_have_backups(book):
+        try:
+            archived(book, _ARCHIVE_TIMEOUT_S)
+        except OutOfOrder:  # The repository has no backup that these logs continue.
+            pass
+        except SwarmbookError as error:
+            say(f"warning: the newest logs were not added to backup_repository: {error.what}", err=True)
+    return log
 
 
 def settle_target(book: Book) -> str:
-    """Return ``restore_to``, with a fixed point instead of ``latest``. Warn if a plain restore leaves out commits.
+    """Collect the logs that the restore needs, and return ``restore_to``, with a fixed point for the last commit.
 
-    The archive keeps growing, but the plan, the run and the record must all have the same target.
+    The archive keeps growing, but the plan, the run and the record must all have the same target. The result is empty
+    if the step finds the point: for a dropped object, and for a full restore, which requires that writes have stopped.
 
     Raises:
-        UsageError: The end of the archive cannot be restored.
+        UsageError: The last commit cannot be restored.
     """
     params = book.params
-    if params.restore_to not in ("", LATEST):
+    if params.restore_to != LATEST and not names_no_point(book):
+        if params.restore_to:
+            try:
+                find_source(book)
+            except UsageError:  # The step reports this, unless the newest logs reach the target.
+                collect_logs(book)
         return params.restore_to
+    log = collect_logs(book)
     owner = restored_owner(book)
-    contents = contents_to_restore(book, "", owner)
-    backup = select_snapshot(contents.snapshots, params.restore_snapshot, owner)
-    if not params.restore_to:
-        if backup and (omitted := describe_omitted(backup, contents)):
-            say(f"warning: this restore leaves out {omitted}. To replay the archive, add --to latest", err=True)
-        return ""
-    if backup:
-        require_unambiguous_latest(backup, contents.snapshots)
-    end = end_of_archive(contents.snapshots, contents.segments, owner)
-    if isinstance(end, Refusal):
-        raise unreachable_target_error(end, RecoveryTarget(), owner, repository_address(book))
-    say(f"The archive ends at {end}.", err=True)
-    # Leave out the time, which advances with every upload even if nothing is committed.
-    return str(parse_target(end))
+    locations = list_locations(book, owner, "")
+    coverages = choice.current_coverages(locations.listings, owner).values()
+    is_continued = log is not None and any(coverage.base.cluster_uuid == log.cluster_uuid for coverage in coverages)
+    # `--to latest` names the end of the archive, even if the members have more.
+    committed = log.number if log and is_continued and not params.restore_to else 0
+    target = latest_target(locations, owner, committed)
+    if log and not is_continued and not params.restore_to and choice.latest_backups(locations.listings, owner):
+        raise _other_history_error(has_logs=bool(target))
+    if params.restore_to:
+        say(f"The archive ends at {target or 'a backup without binary logs'}.", err=True)
+        return target or LATEST
+    return target if book.phase == PhaseId.RESTORE_COPY and not is_dropped(book) else ""
 
 
-def describe_omitted(backup: Snapshot, contents: Contents) -> str:
-    """Describe the archived commits after a backup; empty if there are none."""
-    coverage = next(iter(coverage_of([backup], contents.segments, backup.owner)), None)
-    if coverage is None or coverage.end <= coverage.number:
-        return ""
-    gtids = describe_gtid_range(coverage.source, (coverage.number + 1, coverage.end))
-    return f"{format_count(coverage.end - coverage.number, 'archived commit')} (GTID {gtids})"
+def require_no_later_commits(book: Book, source: RestoreSource) -> None:
+    """Raise UsageError if the members have committed more than a restore without a target has replayed."""
+    log = None if book.params.restore_cluster else _members_position(book)
+    if log is None:
+        return
+    if log.cluster_uuid != source.snapshot.cluster_uuid:
+        raise _other_history_error(has_logs=True)
+    if log.number > parse_target(source.target).number:
+        raise UsageError(
+            "the database has commits that this restore would discard; the database was not changed",
+            wanted=f"no commit after GTID {source.target}",
+            seen=f"GTID {log.source}-{log.number}",
+            next="stop the applications, and repeat the restore; or discard the later commits with --to latest",
+        )
+
+
+def _members_position(book: Book) -> BinlogPosition | None:
+    with contextlib.suppress(OutOfOrder, WorldError):
+        if book.cluster.exists():
+            _, log = first_caught_up(book, responding_members(book))
+            return log if log.on else None
+    return None
+
+
+def _other_history_error(*, has_logs: bool) -> UsageError:
+    options = "--to latest for the backup and its logs, or " if has_logs else ""
+    return UsageError(
+        "no backup leads to the database's current commits, so a restore would leave them out; nothing was changed",
+        seen="the database was rebuilt, restored or run without binary logs since the latest backup",
+        next=f"repeat the restore with {options}--snapshot latest for the backup alone",
+    )

@@ -67,7 +67,7 @@ def _reason_not_rotatable(params: Params, name: str) -> str:
         return "mariadb_user is not set"
     if name == "watch-password" and not params.with_watch:
         return "with_watch is off"
-    if name == "backup-account" and not params.with_backups:
+    if name == "backup-account" and not params.schedules_backups():
         return "with_backups is off"
     if name == "unlock-key" and not params.swarm_autolock:
         return "swarm_autolock is off"
@@ -109,7 +109,7 @@ _ADVICE_IF_NOT_ROTATABLE = {
         "then: swarmbook run PARAMS"
     ),
     "watch-password": "set with_watch: true, then: swarmbook run PARAMS",
-    "backup-account": "set with_backups: true, then: swarmbook run PARAMS",
+    "backup-account": "remove with_backups: false, then: swarmbook run PARAMS",
     "unlock-key": "set swarm_autolock: true, then: swarmbook run PARAMS",
     "engine": "wait until all nodes are available, then: swarmbook rotate PARAMS engine",
     "swarm": "wait until all nodes are available, then: swarmbook rotate PARAMS swarm",

@@ -170,6 +170,8 @@ def _input_widget(name: str, value: Any) -> Any:
     }
     if typing.get_origin(annotation) is typing.Literal:
         return w.Dropdown(options=typing.get_args(annotation), value=value, **style)
+    if annotation == bool | None:
+        return w.Dropdown(options=[("not set", None), ("true", True), ("false", False)], value=value, **style)
     if annotation is bool:
         return w.Checkbox(value=value, indent=True, **style)
     return w.Text(value=", ".join(value) if isinstance(value, list) else str(value), **style)

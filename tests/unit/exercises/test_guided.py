@@ -247,7 +247,7 @@ def test_the_stale_read_fix_may_set_only_a_session_variable(setting: str) -> Non
         experiments.fresh_read(lab({}), setting)
 
 
-@pytest.mark.parametrize("name", ["hard_way", *(f"experiment_{name}" for name in EXPERIMENTS)])
+@pytest.mark.parametrize("name", ["hard_way", "undo_drop", *(f"experiment_{name}" for name in EXPERIMENTS)])
 def test_each_exercise_notebook_is_valid(name: str) -> None:
     path = NOTEBOOKS / f"{name}.ipynb"
     assert read_user_notebook(str(path)).mentions(f'open_book\\("notebooks/exercises/{name}.ipynb"')

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
+from swarmbook.components.backup.reports import Report, report_of
 from swarmbook.components.galera.agents import agent_status_probe
 from swarmbook.params import Params
-from swarmbook.phases.scheduled_backups import Report, report_of
 from swarmbook.ssh import probe as probes
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, Refused, read_facts

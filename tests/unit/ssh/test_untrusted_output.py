@@ -68,7 +68,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.galera.counters:counters_probe": [("galera_sw1",)],
     "swarmbook.book.shared_probes:_with_captured_output": [(LOCAL_SWARM_STATE, [])],
     "swarmbook.components.monitoring.alertmanager:deliveries_probe": [("galera-watch_prometheus",)],
-    "swarmbook.phases.scheduled_backups:report_of": [("galera_backup_sw1",)],
+    "swarmbook.components.backup.reports:report_of": [("galera_backup_sw1",)],
     "swarmbook.components.consul.probe:node_probe": [()],
     "swarmbook.phases.destroy.probe:installation_probe": [("lab", ""), ("lab", "/srv/mariadb/galera", ("consul", "galera"))],
     "swarmbook.phases.destroy.step:_task_containers_probe": [(), ("--all",)],

@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 
 from swarmbook.base.codes import Code
 from swarmbook.components.backup.archiver import ArchiveRun
+from swarmbook.components.backup.archiving import SshLogSource
 from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, empty_tar, index_file
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
 from swarmbook.components.backup.relay_log import RelayLog, _require_continuity
@@ -44,8 +45,7 @@ from swarmbook.model.pitr import (
 )
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
-from swarmbook.phases.backup import find_statements
-from swarmbook.phases.backup.archiving import SshLogSource
+from swarmbook.phases.backup import containing, find_statements
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.probe import Probe
 from swarmbook.testing.errors import raises
@@ -273,7 +273,10 @@ def test_find_statements_lists_each_match_once_with_a_restore_target_just_before
     segments = [segment((5, 6), id="a"), segment((6, 9), until=9, id="b")]
 
     def find(text: str, most: int = 9, since: datetime | None = None) -> list[tuple[str, str]]:
-        return [(one.before, one.statement) for one in find_statements(restic, segments, text, most, since)]
+        return [
+            (one.before, one.statement)
+            for one in find_statements(dict.fromkeys(segments, restic), containing(text), most, since)
+        ]
 
     assert [before for before, _ in find("drop table orders")] == ["7-7-8@a2b41c1f", "7-7-4@a2b41c1f"]
     assert find("orders", 1) == find("orders", since=datetime.fromtimestamp(50, UTC)) == find("orders")[:1]

@@ -7,7 +7,6 @@ from datetime import UTC, datetime
 
 from swarmbook.base.errors import CommandFailed, OutOfOrder
 from swarmbook.book.book import Book
-from swarmbook.book.step import look
 from swarmbook.components.backup.archiver import ArchiveRun, base_backups, record_rollback, unreadable_logs_error
 from swarmbook.components.backup.chain import Chain, find_chain
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
@@ -23,19 +22,12 @@ from swarmbook.components.backup.repository import (
 from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.source import first_caught_up, responding_members
 from swarmbook.model.archive import Segment, Span, describe_gtid_range
-from swarmbook.model.checks import Check, Table, equal
+from swarmbook.model.checks import Check, equal
 from swarmbook.model.pitr import Coverage, coverage_of
 from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import COMPRESS, decompressing_sink
 from swarmbook.ssh.probe import Probe
-
-
-@look(hosts=1, sentence="Archived the binary logs of one member.")
-def archive(book: Book) -> Table | list[Check]:
-    """Archive the transactions committed since the last run, if binary logging is on."""
-    rows = archived(book, book.params.backup_timeout)
-    return rows or Table(["binary logs"], [["disabled, because mariadb_binlog_days is 0"]])
 
 
 def archived(book: Book, patience_s: float) -> list[Check]:
@@ -56,7 +48,7 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         return []
     with archive_lock(book, patience_s):
         started = time.monotonic()
-        contents = contents_of(book, days=book.params.archive_days) or Contents()
+        contents = contents_of(book, days=book.params.archive_days, may_be_damaged=True) or Contents()
         node, log = first_caught_up(book, members)
         members = {node: replace(members[node], log=log)} | {
             name: member
@@ -80,6 +72,8 @@ def archived(book: Book, patience_s: float) -> list[Check]:
         )
         run.archive()
         rows = [_continuity_check(chain), *_archive_checks(book, run, time.monotonic() - started)]
+        if contents.damage:
+            rows.append(equal("here", "unreadable snapshots", "none", contents.damage))
         run.merge(all_members=len(members) == len(book.params.members()) and not book.params.without)
     values = {BackupMetric.ARCHIVED: datetime.now(UTC), **archive_metrics(run.updated_coverages())}
     publish_metrics(book, node, values)

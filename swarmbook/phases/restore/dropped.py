@@ -1,0 +1,69 @@
+"""Find the last point at which a dropped table or database existed."""
+
+import re
+import sys
+from collections.abc import Iterator
+
+from swarmbook.book.book import Book
+from swarmbook.components.backup import choice
+from swarmbook.components.backup.binlog import Statement
+from swarmbook.components.backup.finding import find_statements, segments_in
+from swarmbook.components.backup.locations import Locations
+from swarmbook.params import Params
+
+_EXISTS_QUERY = (
+    "SELECT 1 AS found FROM information_schema.tables WHERE BINARY CONCAT(table_schema, '.', table_name) = %s "
+    "UNION SELECT 1 FROM information_schema.schemata WHERE BINARY schema_name = %s"
+)
+_REMOVES_DATABASE = re.compile(r"\b(DROP|REPLACE)\s+(DATABASE|SCHEMA)\b", re.I)
+#: A failed `CREATE OR REPLACE` is logged as a `DROP`.
+_REMOVES_TABLE = re.compile(r"\b(DROP\s+(TABLE|SEQUENCE)|RENAME|CONVERT\s+TABLE)\b", re.I)
+
+
+def is_in_place(params: Params) -> bool:
+    """Tell whether ``restore_only`` is restored into its own database."""
+    return bool(params.restore_into) and f"{params.restore_only}.".startswith(f"{params.restore_into}.")
+
+
+def object_exists(book: Book) -> bool:
+    """Tell whether the cluster has the table, view or database that ``restore_only`` names."""
+    return len(book.sql(_EXISTS_QUERY, [book.params.restore_only] * 2)) > 0
+
+
+def is_dropped(book: Book) -> bool:
+    """Tell whether the object is restored as it last existed. A dropped database may have been created again."""
+    params = book.params
+    return params.restore_only == params.restore_into or not object_exists(book)
+
+
+def may_remove(statement: Statement, name: str) -> bool:
+    """Tell whether a statement may have removed an object. Only a restore to the point before it can confirm that.
+
+    Args:
+        name: ``DATABASE`` or ``DATABASE.TABLE``. Both parts may contain dots.
+    """
+    text = statement.text
+
+    def mentions(word: str) -> bool:
+        return re.search(rf"(?<![\w$]){re.escape(word)}(?![\w$])", text, re.I) is not None
+
+    parts = name.split(".")
+    for count in range(1, len(parts) + 1):
+        database = ".".join(parts[:count])
+        table = ".".join(parts[count:])
+        if _REMOVES_DATABASE.search(text) and mentions(database):
+            return True
+        names_table = table and mentions(table) and (statement.database == database or mentions(database))
+        if names_table and _REMOVES_TABLE.search(text):
+            return True
+    return False
+
+
+def points_before_removal(locations: Locations, owner: str, name: str) -> Iterator[str]:
+    """Yield the targets just before the statements that may have removed an object, newest first."""
+    histories = {coverage.base.history for coverage in choice.current_coverages(locations.listings, owner).values()}
+    segments = {
+        segment: restic for segment, restic in segments_in(locations, owner).items() if segment.history in histories
+    }
+    for statement in find_statements(segments, lambda statement: may_remove(statement, name), sys.maxsize):
+        yield statement.before

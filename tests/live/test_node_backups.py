@@ -1,0 +1,159 @@
+"""The default cluster's backups on its own nodes, from a computer without restic."""
+
+import os
+
+import pytest
+
+from .conftest import until
+from .writer import ask
+
+pytestmark = pytest.mark.long
+NODES = ["n1", "n2", "n3"]
+WRITER = 3307
+ORDERS = """CREATE TABLE parent (id INT PRIMARY KEY); CREATE TABLE log LIKE parent;
+CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY, a INT, b INT, own INT, price FLOAT,
+  CONSTRAINT named FOREIGN KEY (a) REFERENCES parent (id) ON DELETE CASCADE, FOREIGN KEY (b) REFERENCES parent (id),
+  FOREIGN KEY (own) REFERENCES orders (id));
+CREATE TRIGGER logged AFTER INSERT ON orders FOR EACH ROW INSERT INTO log VALUES (NEW.id);
+INSERT INTO parent VALUES (1), (2); INSERT INTO orders (a, price) VALUES (1, 1.2345678), (2, 3), (2, 4), (1, 5);
+DELETE FROM orders WHERE id = 4"""
+SHOP = """CREATE DATABASE shop CHARACTER SET latin1; USE shop; CREATE SEQUENCE ids NOCACHE;
+CREATE TABLE a (id INT PRIMARY KEY DEFAULT NEXTVAL(ids), t TEXT);
+CREATE TABLE `b c` (id INT PRIMARY KEY, a INT, FOREIGN KEY (a) REFERENCES a (id)) WITH SYSTEM VERSIONING;
+CREATE FUNCTION f(x INT) RETURNS INT DETERMINISTIC RETURN x + 1; CREATE PROCEDURE p() SELECT 'é';
+CREATE VIEW v2 AS SELECT f(id) AS n FROM a; CREATE VIEW v1 AS SELECT * FROM v2;
+CREATE TRIGGER t BEFORE INSERT ON a FOR EACH ROW SET NEW.t = f(1);
+CREATE EVENT e ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DELETE FROM a;
+INSERT INTO a () VALUES (), (); INSERT INTO `b c` VALUES (1, 1); UPDATE `b c` SET a = 2"""
+
+
+@pytest.fixture(scope="module")
+def lab(make_lab):
+    return make_lab(NODES, defaults=True, endpoint_writer_port=WRITER)
+
+
+@pytest.fixture
+def without_restic(tmp_path, monkeypatch):
+    (tmp_path / "restic").write_text(f"#!/bin/sh\ntouch {tmp_path}/called; exit 127\n")
+    (tmp_path / "restic").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    yield
+    assert not (tmp_path / "called").exists()
+
+
+def sql(lab, statements, *options):
+    return lab.book("sql", *options, statements).expect(0).out.split()
+
+
+def dump(lab, *names):
+    member = "docker exec $(docker ps -qf name=galera_n2) mariadb-dump"
+    return lab.machine("n2").sh(f"{member} --single-transaction --skip-comments --dump-history {' '.join(names)}")
+
+
+def test_a_dropped_table_comes_back_while_a_node_is_off(lab, without_restic):
+    lab.ensure_built()
+    sql(lab, ORDERS)
+    before = dump(lab, "app", "orders")
+    sql(
+        lab,
+        "DROP TABLE orders; DROP TABLE IF EXISTS orders; DELETE FROM parent WHERE id = 2; INSERT INTO parent VALUES (7)",
+    )
+    lab.machine("n3").stop()
+    lab.book("find-statement", "DROP TABLE orders").expect(0, "--only app.orders --into app")
+    lab.book("restore", "--only", "app.orders", "--into", "app").expect(0, "without a parent in app.parent: 2")
+    assert dump(lab, "app", "orders") == before
+    assert sql(lab, "SELECT id FROM parent; SHOW TABLES") == [
+        "id",
+        "1",
+        "7",
+        "Tables_in_app",
+        "log",
+        "orders",
+        "parent",
+    ]
+    lab.book("restore", "--only", "app.orders", "--into", "app").expect(2, "already exists")
+    lab.book("restore", "--only", "app.orders", "--into", "rescue").expect(0, "trigger app.logged", "key app.named")
+    lab.book("run").expect(0)
+
+
+def test_a_dropped_database_comes_back_and_overwrites_nothing(lab, without_restic):
+    lab.ensure_built()
+    sql(lab, SHOP, "--root")
+    everything = ("--routines", "--events", "--databases", "shop")
+    before = dump(lab, *everything)
+    sql(lab, "DROP DATABASE shop", "--root")
+    restore = ("restore", "--only", "shop", "--into", "shop")
+    lab.book(*restore).expect(0, "ALTER EVENT `shop`.`e` ENABLE")
+    assert dump(lab, *everything) == before.replace("PRESERVE ENABLE", "PRESERVE DISABLE")
+
+    sql(
+        lab,
+        "DROP DATABASE shop; CREATE DATABASE shop; CREATE FUNCTION shop.f(x INT) RETURNS INT DETERMINISTIC RETURN 9",
+        "--root",
+    )
+    lab.book(*restore).expect(1, "function shop.f", "an object of that name exists")
+    assert sql(lab, "SELECT * FROM shop.v1", "--root") == ["n", "9", "9"]
+
+
+def test_a_full_restore_keeps_every_commit_and_the_backups(lab, without_restic):
+    lab.ensure_built()
+    sql(lab, "CREATE TABLE kept (id INT PRIMARY KEY); INSERT INTO kept VALUES (1)")
+    lab.book("restore", "--yes").expect(0, "--snapshot latest")
+    sql(lab, "INSERT INTO kept VALUES (2)")
+    running = lab.start("restore", "--yes")
+    running.until(
+        lambda: any(
+            lab.machine(node).try_sh("ls -d /var/lib/docker/volumes/*/_data/restore.new")[0] == 0 for node in NODES
+        )
+    )
+    ask(lab, "n1", "INSERT INTO kept VALUES (3)", at=WRITER)
+    running.wait().expect(2, "has commits that this restore would discard")
+    assert sql(lab, "SELECT id FROM kept") == ["id", "1", "2", "3"]
+    # This statement is in the history from before the first restore.
+    lab.book("find-statement", "CREATE TABLE kept").expect(0)
+
+
+def test_a_damaged_copy_is_reported_and_another_can_be_used(lab):
+    lab.ensure_built()
+    sql(lab, "CREATE TABLE spare (id INT PRIMARY KEY); INSERT INTO spare VALUES (5)")
+    damaged = f"/var/lib/docker/volumes/galera-data/_data/backups/snapshots/{'0' * 64}"
+    lab.machine("n3").sh(f"head -c 300 /dev/urandom > {damaged}")
+    copy = ("restore", "--only", "app.spare", "--into", "spare")
+    lab.book(*copy).expect(3, "cannot be read", "--from n")
+    lab.book("status").expect(1, "a snapshot cannot be read")
+    lab.book(*copy, "--from", "n2").expect(0)
+    assert sql(lab, "SELECT id FROM spare.spare", "--root") == ["id", "5"]
+    lab.machine("n3").sh(f"rm {damaged}")
+
+
+def test_with_backups_false_removes_the_schedulers(lab):
+    lab.ensure_built()
+    lab.book("run", "--from", "08", with_backups=False).expect(0)
+    assert "backup" not in lab.machine("n1").sh("docker service ls")
+    lab.book("status", with_backups=False).expect(0)
+    lab.close()
+
+
+def test_backups_stop_before_they_fill_the_disk(make_lab):
+    data = "/srv/small"
+    lab = make_lab(["b1"], defaults=True, swarm_managers=1, mariadb_data_path=data, archive_seconds=5)
+    lab.book("run", "--to", "06").expect(0)
+    machine = lab.machine("b1")
+    machine.sh(f"mkdir -p {data} && mount -t tmpfs -o size=2048m,mode=755 tmpfs {data}")
+    lab.ensure_built()
+    # Leave more than the member's reserve of 512 MiB, but not enough for a restore as well.
+    free_mb = int(machine.sh(f"df -m --output=avail {data} | tail -n 1"))
+    machine.sh(f"fallocate -l {free_mb - 600}M {data}/filler")
+    until(lambda: "below its reserve" in lab.book("status").output, pause=2)
+    lab.book("status").expect(1, "swarmbook explain backups-failing")
+    count = f"ls {data}/galera/backups/snapshots | wc -l"
+    stored = machine.sh(count)
+    sql(lab, "CREATE TABLE later (id INT PRIMARY KEY)")
+    until(
+        lambda: machine.try_sh("grep -E 'task=\"archive\"} [4-9]' /etc/swarmbook/metrics-*/tasks.prom")[0] == 0, pause=2
+    )
+    assert machine.sh(count) == stored
+    machine.sh(f"rm {data}/filler")
+    lab.book("run", "--only", "11").expect(0)
+    lab.book("status").expect(0)
+    lab.book("find-statement", "CREATE TABLE later").expect(0)
