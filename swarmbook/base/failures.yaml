@@ -687,11 +687,13 @@ backups-failing:
   test: tests/live/test_node_backups.py::test_backups_stop_before_they_fill_the_disk
 
 cached-sequence:
-  title: A sequence has a cache
+  title: A sequence could give a value twice
   codes: [cached-sequence]
-  means: After a `ROLLBACK`, only the writer knows which values it has reserved, so the next writer can give them again.
+  means: After a `ROLLBACK`, only the writer knows which values it has reserved, so the next writer can give them again. The same happens to a sequence in a column's default, if the table has an `INSERT` trigger.
   fix: |
     On the writer, read `SELECT next_not_cached_value FROM NAME`. Then run `ALTER SEQUENCE NAME INCREMENT BY 1 NOCACHE RESTART WITH VALUE`, with that value.
+
+    For a default, also drop it, and assign `NEXTVAL(NAME)` to the column in a `BEFORE INSERT` trigger instead.
   test: tests/live/test_main_job.py::test_a_cached_sequence_is_refused_and_an_existing_one_is_reported
 
 default-changed:

@@ -55,8 +55,8 @@ from swarmbook.params.overrides import parse_overrides
 from swarmbook.state import kit as kits
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.components.galera.deployed_choices import with_kit_choices
-lazy from swarmbook.record.access_log import record_access
 lazy from swarmbook.phases.restore.source import plan_replay, unreachable_target_error
+lazy from swarmbook.record.access_log import record_access
 
 _FILE_PATH = click.Path(dir_okay=False, path_type=Path)
 _kit_argument = click.argument("file", type=_FILE_PATH, metavar="KIT")

@@ -162,7 +162,11 @@ def test_a_cached_sequence_is_refused_and_an_existing_one_is_reported(lab):
     )
     lab.book("sql", give_cache).expect(0)
     lab.book("verify", "--only", "08").expect(1, "app.cached", "swarmbook explain cached-sequence")
-    lab.book("sql", "ALTER SEQUENCE cached INCREMENT BY 1 NOCACHE RESTART WITH 1001; DROP SEQUENCE cached").expect(0)
+    lab.book("sql", "ALTER SEQUENCE cached INCREMENT BY 1 NOCACHE RESTART WITH 1001").expect(0)
+    table = "CREATE TABLE numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(cached))"
+    lab.book("sql", f"{table}; CREATE TRIGGER t BEFORE INSERT ON numbered FOR EACH ROW DO 0").expect(0)
+    lab.book("verify", "--only", "08").expect(1, "the default of app.numbered.id")
+    lab.book("sql", "DROP TABLE numbered; DROP SEQUENCE cached").expect(0)
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""Find the sequences with a cache, which can give a value twice after a failover."""
+"""Find the sequences that can give a value twice after a failover."""
 
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
@@ -7,22 +7,29 @@ from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
-# A sequence stores its options in its only row.
+# A sequence stores its options in its only row. If a default takes a value while an INSERT trigger exists, the server
+# does not replicate the sequence's change.
 _QUERY = f"""SET SESSION sql_mode = '', group_concat_max_len = 16777216;
 SELECT IFNULL(GROUP_CONCAT('SELECT JSON_ARRAY(_utf8mb4 0x', HEX(CONCAT(t.db, '.', t.name)), ') FROM ', {QUOTED_TABLE},
     ' WHERE cache_size > 1' SEPARATOR ' UNION ALL '), 'DO 0') INTO @query
   FROM (SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
         WHERE TABLE_TYPE = 'SEQUENCE' AND {holds_data_sql("TABLE_SCHEMA")}) t;
-EXECUTE IMMEDIATE @query"""  # noqa: S608 - constants
+EXECUTE IMMEDIATE @query;
+SELECT JSON_ARRAY(CONCAT('the default of ', TABLE_SCHEMA, '.', TABLE_NAME, '.', COLUMN_NAME))
+  FROM information_schema.COLUMNS
+  WHERE COLUMN_DEFAULT LIKE '%nextval(`%' AND (TABLE_SCHEMA, TABLE_NAME) IN
+    (SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE EVENT_MANIPULATION = 'INSERT')"""  # noqa: S608 - constants
 
 
 def cached_sequences_probe(service: str) -> Probe[tuple[str, ...] | None]:
-    """Build a probe for the names of the sequences with a cache. The probe returns None if the member is down."""
+    """Build a probe for the cached sequences and the unreplicated defaults. It returns None if the member is down."""
     return query_probe(service, _QUERY, lambda name: line(str(name)))
 
 
 def check_sequences(cached: tuple[str, ...] | None) -> Check:
-    """Check that no sequence has a cache."""
+    """Check that no sequence can repeat a value."""
     actual = "no member responded" if cached is None else ", ".join(cached) or "none"
     code = Code.CACHED_SEQUENCE if cached else Code.CHECK_FAILED
-    return Check("cluster", "sequences with a cache", wanted="none", seen=actual, ok=cached == (), code=code)
+    return Check(
+        "cluster", "sequences that could repeat a value", wanted="none", seen=actual, ok=cached == (), code=code
+    )

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from swarmbook.base.files import write_private
+from swarmbook.components.backup.node_repository import NODE_PASSWORD
 from swarmbook.components.backup.repository import PASSWORD, repositories_used_by
 from swarmbook.params import Params
 from swarmbook.state.cluster import Cluster
@@ -13,7 +14,7 @@ _FOLDER = ".backup-passwords"
 #: The password's files in a cluster's folder: a generated password, and a supplied password from a recovery kit.
 _SOURCES = (f"secrets/{PASSWORD}", "kit/backup_password")
 #: The password of the backups in the members' data folders.
-_NODE_SOURCE = "secrets/node-backup-password"
+_NODE_SOURCE = f"secrets/{NODE_PASSWORD}"
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ from swarmbook.components.backup.fetch import fetch, require_free_space
 from swarmbook.components.backup.locations import list_locations
 from swarmbook.components.backup.relay_log import ReplayPosition
 from swarmbook.components.backup.replay import APPROXIMATE_WARNING, replay
+from swarmbook.components.backup.reports import request_rounds
 from swarmbook.components.backup.repository import (
     describe_snapshot,
     snapshots_table,
@@ -35,10 +36,6 @@ from swarmbook.phases.restore.target import require_no_later_commits
 from swarmbook.ssh.commands import sh
 
 _CONTAINER = "swarmbook-restore"
-_NO_POINT_NOTICE = (
-    "This is the last commit, so it includes any mistake. To stop before one, use --to TIME; "
-    "for the backup alone, use --snapshot latest"
-)
 #: Timeout for stopping the members: their services' grace period plus a margin.
 _STOP_TIMEOUT_S = 240
 
@@ -160,10 +157,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                     Action.REPLAY,
                     position=str(parse_target(source.target)),
                     segments=len(source.replay_plan.ranges),
-                    details=[
-                        *([APPROXIMATE_WARNING] if source.is_approximate else []),
-                        *([] if wanted.params.restore_to else [_NO_POINT_NOTICE]),
-                    ],
+                    details=[APPROXIMATE_WARNING] if source.is_approximate else [],
                 )
             )
         changes += [Change("cluster", Action.REMOVE_MEMBER, service=service) for service in seen.services]
@@ -219,6 +213,8 @@ class Restore(Step[RestoreState, DesiredRestore]):
             if services and source.replay_plan and names_no_point(book):
                 require_no_later_commits(book, source)
             _stop_members(book, services, list(seen.directories))
+            # The schedulers then report the stopped members, so notebook 11 waits for a backup of the restored data.
+            request_rounds(book)
             aside = {change.host: change.name for change in todo.take(Action.REPLACE_DATA)}
             book.fleet.each(lambda host: _move_datadir_aside(book, host.name, aside[host.name]), aside)
             for change in todo.take(Action.PUT_IN_PLACE):

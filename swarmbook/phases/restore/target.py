@@ -19,6 +19,10 @@ from swarmbook.phases.restore.source import RestoreSource, find_source, latest_t
 
 #: Seconds for which a restore tries to add logs to `backup_repository`, which may be full or read-only.
 _ARCHIVE_TIMEOUT_S = 15
+_NO_POINT_NOTICE = (
+    "This restore replays every commit, including any mistake. To stop before one, give --to TIME. "
+    "For the backup alone, give --snapshot latest."
+)
 
 
 def collect_logs(book: Book) -> BinlogPosition | None:
@@ -71,7 +75,11 @@ def settle_target(book: Book) -> str:
     if params.restore_to:
         say(f"The archive ends at {target or 'a backup without binary logs'}.", err=True)
         return target or LATEST
-    return target if book.phase == PhaseId.RESTORE_COPY and not is_dropped(book) else ""
+    if book.phase == PhaseId.RESTORE_COPY:
+        return "" if is_dropped(book) else target
+    if target:
+        say(_NO_POINT_NOTICE, err=True)
+    return ""
 
 
 def require_no_later_commits(book: Book, source: RestoreSource) -> None:
