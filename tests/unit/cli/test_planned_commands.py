@@ -27,15 +27,15 @@ BACKUP = Snapshot(
 @pytest.mark.parametrize(
     ("line", "override", "notebooks"),
     [
-        ("run", "", f"21 {BUILD} 24"),
-        ("scale", "", f"21 {BUILD} 24"),
-        ("replace sw3", "replace=[sw3]", f"23 {BUILD} 24"),
-        ("rebuild", "", "90 03 04 05 06 07 08 24"),
-        ("restore", "", "27 07 08 24"),
-        ("restore --to latest", "restore_to=latest", "27 07 08 24"),
+        ("run", "", f"21 {BUILD} 24 11"),
+        ("scale", "", f"21 {BUILD} 24 11"),
+        ("replace sw3", "replace=[sw3]", f"23 {BUILD} 24 11"),
+        ("rebuild", "", "90 03 04 05 06 07 08 24 11"),
+        ("restore", "", "27 07 08 24 11"),
+        ("restore --to latest", "restore_to=latest", "27 07 08 24 11"),
         ("restore --only shop", "restore_only=shop", "12"),
-        ("rotate all", "", "29 03 04 07 24"),
-        ("rotate consul engine", "rotate=[consul, engine]", "29 03 04 24"),
+        ("rotate all", "", "29 03 04 07 24 11"),
+        ("rotate consul engine", "rotate=[consul, engine]", "29 03 04 24 11"),
     ],
 )
 def test_planning_a_command_selects_the_same_notebooks_and_parameters_as_running_it(
@@ -54,7 +54,9 @@ def test_planning_a_command_selects_the_same_notebooks_and_parameters_as_running
     monkeypatch.setattr(
         "swarmbook.api.session.Session._run", lambda session, tracker: stop(session.params, session.numbers)
     )
-    monkeypatch.setattr("swarmbook.phases.restore.target.contents_to_restore", lambda *_: Contents([BACKUP]))
+    monkeypatch.setattr("swarmbook.components.backup.locations.contents_to_restore", lambda *_: Contents([BACKUP]))
+    monkeypatch.setattr("swarmbook.phases.restore.target.collect_logs", lambda _: None)
+    monkeypatch.setattr("swarmbook.phases.restore.target.is_dropped", lambda _: False)
     monkeypatch.setattr(Cluster, "exists", lambda cluster: True)
     monkeypatch.setattr(Cluster, "leaving", lambda cluster, nodes: ["sw4"])
     file = tmp_path / "lab.yaml"
@@ -71,13 +73,13 @@ def test_planning_a_command_selects_the_same_notebooks_and_parameters_as_running
     planned, run = selections
     assert planned == run
     assert run[1] == notebooks
-    assert run[0]["restore_to"].endswith("7-7-10@a2b41c1f") == ("latest" in line)
+    assert run[0]["restore_to"].endswith("7-7-10@a2b41c1f") == ("latest" in line or "--only" in line)
 
 
 def test_rotating_all_credentials_updates_monitoring_only_if_monitoring_was_deployed(tmp_path, monkeypatch):
     monkeypatch.setenv("SWARMBOOK_HOME", str(tmp_path))
-    assert for_command("rotate", Params(rotate=["all"]))[1] == ["29", "03", "04", "07"]
+    assert for_command("rotate", Params(rotate=["all"]))[1] == ["29", "03", "04", "07", "11"]
 
     (tmp_path / "clusters/lab/stacks").mkdir(parents=True)
     (tmp_path / "clusters/lab/stacks/galera-watch.yaml").touch()
-    assert for_command("rotate", Params(rotate=["all"]))[1] == ["29", "03", "04", "07", "24"]
+    assert for_command("rotate", Params(rotate=["all"]))[1] == ["29", "03", "04", "07", "24", "11"]

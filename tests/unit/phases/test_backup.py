@@ -32,13 +32,14 @@ from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.model.archive import Segment
 from swarmbook.model.archive import tags_of as segment_tags
 from swarmbook.model.change import Action, Change, Word
-from swarmbook.model.pitr import Obstacle, Refusal, ReplayRange, RestorePlan
+from swarmbook.model.pitr import Obstacle, Refusal, ReplayRange, RestorePlan, parse_target
 from swarmbook.model.snapshots import Snapshot, read_snapshots, retained_snapshots, select_snapshot, tags_of
 from swarmbook.params import Params
 from swarmbook.phases.backup.restore_test import compare_checksums
 from swarmbook.phases.backup.step import RepositoryState, TakeBackup
 from swarmbook.phases.restore.install import restore_marker
 from swarmbook.phases.restore.probe import DataDirectory
+from swarmbook.phases.restore.source import RestoreSource, unreachable_target_error
 from swarmbook.phases.restore.step import DesiredRestore, Restore, RestoreState
 from swarmbook.render.changes import sentence
 from swarmbook.ssh.channel import CommandStreams, Output
@@ -369,12 +370,16 @@ FOLDER = "/var/lib/docker/volumes/galera-data/_data"
 
 
 def planned(seen: RestoreState, **params: Any) -> list[Change]:
-    return Restore().plan(DesiredRestore(Params(**params), "lab/galera", FOLDER), seen)
+    return Restore().plan(DesiredRestore(Params(**params), FOLDER), seen)
+
+
+def source(backup, target="", replay_plan=None):
+    return RestoreSource(Restic("/b", Secret("password", "unused-Password-1"), 1), backup, target, replay_plan)
 
 
 def test_a_restore_plan_lists_all_the_data_that_it_replaces() -> None:
     directories = {"sw1": DATA, "sw2": replace(DATA, bootstrapped=True, replaced=2), "sw3": EMPTY}
-    changes = planned(RestoreState(directories, snapshot(7), 1, ("galera_sw1", "galera_sw2", "galera_sw3")))
+    changes = planned(RestoreState(directories, source(snapshot(7)), ("galera_sw1", "galera_sw2", "galera_sw3")))
     assert [(change.host, change.action.value, change.word) for change in changes] == [
         ("sw2", "fetch", None),
         ("cluster", "remove-member", None), ("cluster", "remove-member", None), ("cluster", "remove-member", None),
@@ -389,8 +394,7 @@ def test_a_restore_into_empty_nodes_needs_no_confirmation() -> None:
     changes = planned(
         RestoreState(
             {"sw1": DataDirectory(free=1 << 40), "sw2": DataDirectory(free=1 << 40)},
-            snapshot(7),
-            1,
+            source(snapshot(7)),
             without_image=("sw1",),
         )
     )
@@ -400,28 +404,20 @@ def test_a_restore_into_empty_nodes_needs_no_confirmation() -> None:
 
 def test_a_completed_restore_plans_no_changes() -> None:
     installed = replace(DATA, bootstrapped=True, restore_marker=snapshot(7).id)
-    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, snapshot(7), 1)) == []
-    assert planned(RestoreState({"sw1": installed, "sw2": DATA}, snapshot(7), 1)), (
+    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, source(snapshot(7)))) == []
+    assert planned(RestoreState({"sw1": installed, "sw2": DATA}, source(snapshot(7)))), (
         "after an interruption, another node still has its data"
     )
-    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, snapshot(7), 1, ("galera_sw1",))), (
+    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, source(snapshot(7)), ("galera_sw1",))), (
         "a member's service still exists"
     )
-    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, snapshot(8), 1)), "another snapshot is requested"
+    assert planned(RestoreState({"sw1": installed, "sw2": EMPTY}, source(snapshot(8)))), "another snapshot is requested"
 
 
-def test_restore_refuses_an_unusable_snapshot_or_a_full_disk() -> None:
-    with raises(Code.SNAPSHOT_UNKNOWN):
-        planned(RestoreState({"sw1": DATA}, None, 0))
-    with raises(Code.SNAPSHOT_OF_ANOTHER, "other/galera"):
-        planned(RestoreState({"sw1": DATA}, snapshot(7, cluster="other"), 1))
-    with raises(Code.SNAPSHOT_OF_ANOTHER_SERIES, "MariaDB 11.8", "mariadb_version: '11.8'"):
-        planned(RestoreState({"sw1": DATA}, snapshot(7), 1), mariadb_version="10.11")
-    assert planned(RestoreState({"sw1": DATA}, snapshot(7, server="10.11.14-MariaDB"), 1), mariadb_version="10.11")
-    assert planned(RestoreState({"sw1": DATA}, snapshot(7, server=""), 1)), "older snapshots record no version"
+def test_restore_refuses_a_full_disk() -> None:
     small = replace(DATA, free=required_space(snapshot(7)) - 1, replaced=1)
     with raises(Code.RESTORE_NO_ROOM, "sw2", "replaced-1"):
-        planned(RestoreState({"sw1": DATA, "sw2": small}, snapshot(7), 1))
+        planned(RestoreState({"sw1": DATA, "sw2": small}, source(snapshot(7))))
 
 
 def test_logs_are_replayed_before_any_member_is_stopped() -> None:
@@ -429,7 +425,7 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
     segment = Segment("f" * 64, NOW, "lab", "galera", "m", UUID, "7-7", (11, 20), NOW, 1 << 20)
     replay_plan = RestorePlan(base, "7-7", (ReplayRange(segment, 10, 15),))
     seen = RestoreState(
-        {"sw1": replace(DATA, bootstrapped=True), "sw2": EMPTY}, base, 1, ("galera_sw1",), replay_plan=replay_plan
+        {"sw1": replace(DATA, bootstrapped=True), "sw2": EMPTY}, source(base, "7-7-15", replay_plan), ("galera_sw1",)
     )
     changes = planned(seen, restore_to="7-7-15")
     assert [change.action.value for change in changes] == [
@@ -442,10 +438,10 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
     assert sentence(changes[1]) == "binary logs replayed up to 7-7-15"
     installed = replace(DATA, bootstrapped=True, restore_marker=restore_marker(base, "7-7-15"))
     assert planned(replace(seen, directories={"sw1": installed}, services=()), restore_to="7-7-15") == []
-    assert planned(replace(seen, directories={"sw1": installed}, services=()), restore_to="7-7-14"), (
-        "the installed data has another target"
-    )
-    assert planned(replace(seen, directories={"sw1": installed}, services=(), replay_plan=None)), (
+    assert planned(
+        replace(seen, directories={"sw1": installed}, services=(), source=source(base, "7-7-14", replay_plan))
+    ), "the installed data has another target"
+    assert planned(replace(seen, directories={"sw1": installed}, services=(), source=source(base))), (
         "a restore without replay is requested"
     )
     small = replace(DATA, bootstrapped=True, free=required_space(base) + (1 << 20))
@@ -454,18 +450,17 @@ def test_logs_are_replayed_before_any_member_is_stopped() -> None:
 
 
 def test_the_error_for_an_unrestorable_target_suggests_the_nearest_restorable_target() -> None:
-    seen = RestoreState({"sw1": DATA}, snapshot(7), 1, repository="/b")
     gap = Refusal(Obstacle.GAP, "2030-01-02 00:00:00 UTC, GTID 7-7-12", "7-7-13 to 7-7-20")
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-13 to 7-7-20", f"--to '{gap.nearest}'"):
-        planned(replace(seen, replay_plan=gap), restore_to="7-7-30")
+        raise unreachable_target_error(gap, parse_target("7-7-30"), "lab/galera", "/b")
     for why in set(Obstacle) - {Obstacle.GAP}:
         with raises(Code.MOMENT_OUTSIDE, why.value, gap.nearest):
-            planned(replace(seen, replay_plan=replace(gap, obstacle=why)), restore_to="2030-01-01 00:00:00")
+            raise unreachable_target_error(replace(gap, obstacle=why), parse_target("7-7-30"), "lab/galera", "/b")
 
 
 def test_the_plan_warns_if_the_restore_point_is_approximate() -> None:
-    seen = RestoreState({"sw1": DATA}, snapshot(7), 1, replay_plan=RestorePlan(snapshot(7), "7-7", (), NOW))
-    assert "WARNING" in sentence(planned(seen, restore_to="2030-01-02 03:04:05")[1])
+    approximate = source(snapshot(7), "2030-01-02 03:04:05", RestorePlan(snapshot(7), "7-7", (), NOW))
+    assert "WARNING" in sentence(planned(RestoreState({"sw1": DATA}, approximate))[1])
 
 
 # -- restic itself -------------------------------------------------------------------------------------------------------

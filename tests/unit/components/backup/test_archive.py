@@ -18,6 +18,7 @@ from swarmbook.base.codes import Code
 from swarmbook.components.backup.archiver import ArchiveRun
 from swarmbook.components.backup.archiving import SshLogSource
 from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement, StreamContents, empty_tar, index_file
+from swarmbook.components.backup.finding import containing, find_statements
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
 from swarmbook.components.backup.relay_log import RelayLog, _require_continuity
 from swarmbook.components.backup.replay_events import adapt_for_replay
@@ -45,7 +46,6 @@ from swarmbook.model.pitr import (
 )
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
-from swarmbook.phases.backup import containing, find_statements
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.probe import Probe
 from swarmbook.testing.errors import raises

@@ -23,7 +23,6 @@ from swarmbook.model.pitr import (
 )
 from swarmbook.model.snapshots import Snapshot, history_id
 from swarmbook.params import Params
-from swarmbook.phases.restore.target import describe_omitted
 
 START = datetime(2020, 1, 1, tzinfo=UTC)
 UUID = "a2b41c1f-eb0e-11f1-a2f1-c32ad2c7a1ef"
@@ -260,26 +259,6 @@ def test_an_unreachable_end_is_refused_with_the_last_restorable_point(segments, 
 def test_an_archive_without_a_usable_backup_has_no_end():
     assert end_of_archive([], [], OWNER) == Refusal(Obstacle.NO_BACKUP)
     assert end_of_archive([backup(10, hour=0, gtid="", source="")], [], OWNER) == Refusal(Obstacle.NO_GTID)
-
-
-def test_a_plain_restore_counts_the_archived_commits_that_it_omits():
-    base = backup(10, hour=0)
-    omitted = describe_omitted(base, Contents([base], [segment(11, 20, hour=1), segment(21, 35, hour=2)]))
-    assert {"25", "7-7-11", "7-7-35"} <= {word.strip("()") for word in omitted.split()}
-
-
-@pytest.mark.parametrize(
-    ("base", "segments"),
-    [
-        (backup(10, hour=0), []),
-        (backup(10, hour=0), [segment(1, 10, hour=1)]),
-        (backup(10, hour=0), [segment(11, 20, hour=1, chain=2)]),
-        (backup(10, hour=0, gtid="", source=""), []),
-    ],
-    ids=["no segments", "idle", "another history", "no binary logs"],
-)
-def test_a_plain_restore_omits_nothing_without_later_commits(base, segments):
-    assert describe_omitted(base, Contents([base], segments)) == ""
 
 
 # -- metrics -------------------------------------------------------------------------------------------------------------
