@@ -456,7 +456,7 @@ class Params(BaseModel):
         "26",
         "run a test restore after the backup: replay the archive, compare a sample of the rows, and read every table",
     )
-    archive_days: int = _param(7, "11 26", "how far back a point-in-time restore can go, in days", ge=1, le=99)
+    archive_days: int = _param(7, "11 12 26 27", "how far back a point-in-time restore can go, in days", ge=1, le=99)
     backup_timeout: int = _param(
         14400, "11 12 13 14 15 26 27", "timeout for a backup or restore, in seconds", ge=60, le=604800
     )
@@ -467,7 +467,7 @@ class Params(BaseModel):
     )
     with_backups: bool | None = _param(
         None,
-        "11 12 24 26 27 29",
+        "11 24 26 29",
         "schedule backups and binary log archiving (notebook 11); not set: keep them on the nodes; true: send them to backup_repository, if it is set; false: schedule none",
     )
     backup_node_repository: Repository = _param(
