@@ -1,16 +1,15 @@
 """The range of times that can be restored, from the metrics that the archivers leave on the nodes."""
 
-import contextlib
 import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import HostUnreachable, SwarmbookError
+from swarmbook.base.errors import SwarmbookError
 from swarmbook.book.book import Book
 from swarmbook.components.backup.metrics import CONTROL_HOST_METRICS, BackupMetric
-from swarmbook.components.backup.reports import read_reports
-from swarmbook.components.backup.services import metrics_folder
+from swarmbook.components.backup.reports import report_of
+from swarmbook.components.backup.services import backup_stack, metrics_folder, scheduled_nodes
 from swarmbook.diagnosis.problem import Problem, node_problems
 from swarmbook.model.pitr import format_time
 from swarmbook.params import Params
@@ -84,10 +83,14 @@ def describe_restorable(times: Mapping[str, int]) -> str:
 
 def backup_problems(book: Book, params: Params) -> list[Problem]:
     """Report the schedulers that keep failing. Other checks report a missing node or service."""
-    failures = {}
-    if params.schedules_backups():
-        with contextlib.suppress(HostUnreachable):
-            reports = read_reports(book, [node for node in book.ready() if node in params.members()])
-            failures = {node: report.failing for node, report in reports.items() if report.failing}
+
+    def failure_on(host: Host) -> str:
+        try:
+            return host.ask(report_of(f"{backup_stack(params)}_{host.name}"), quiet=True).failing
+        except SwarmbookError:
+            return ""
+
+    nodes = [node for node in book.ready() if node in scheduled_nodes(params)]
+    failures = {node: failure for node, failure in book.fleet.each(failure_on, nodes).items() if failure}
     advice = f"For help: swarmbook explain {Code.BACKUPS_FAILING}"
     return node_problems(Code.BACKUPS_FAILING.value, "Scheduled backups are failing.", failures, advice)

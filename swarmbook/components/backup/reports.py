@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-from collections.abc import Iterable
 from dataclasses import dataclass
 
 from swarmbook.base.errors import CommandFailed, HostUnreachable
@@ -54,10 +53,10 @@ def report_of(service: str) -> Probe[Report]:
     return Probe(script, read)
 
 
-def read_reports(book: Book, nodes: Iterable[str] | None = None) -> dict[str, Report]:
-    """Return the reports of these nodes, by default of all members."""
+def read_reports(book: Book) -> dict[str, Report]:
+    """Return the schedulers' reports, by node."""
     name = backup_stack(book.params)
-    members = book.ready(book.params.members() if nodes is None else nodes)
+    members = book.ready(book.params.members())
     return book.fleet.each(lambda host: host.ask(report_of(f"{name}_{host.name}"), quiet=True), members)
 
 

@@ -23,6 +23,7 @@ PARAMS = Params(
     nodes=["sw1", "sw2"],
     swarm_managers=1,
     backup_repository="rest:https://backup.test/a",
+    with_backups=True,
     backup_node_login="env:LOGIN",
 )
 

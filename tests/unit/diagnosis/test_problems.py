@@ -137,7 +137,7 @@ def test_a_drained_node_is_the_cause_of_its_missing_services(labels, command):
 
 @pytest.mark.parametrize("option", ["with_endpoint", "with_watch", "with_backups"])
 def test_optional_services_are_required_if_enabled(option):
-    plain = PARAMS.model_copy(update={"with_endpoint": False})
+    plain = PARAMS.model_copy(update={"with_endpoint": False, "with_backups": False})
     enabled = plain.model_copy(update={option: True})
     assert ("service-missing", *NODES) in findings(layers=healthy_layers(plain), params=enabled)
 

@@ -34,6 +34,7 @@ def facts_of(file: str = "generic", age: timedelta = timedelta(0), **changes: An
         "engine_versions": dict.fromkeys(params.nodes, "26.1.5+dfsg1"),
         "receivers": ["email", "heartbeat"],
         "kit_is_current": True,
+        "scheduler_failure": "",
         "backup_metrics": {BackupMetric.PROVEN: int(facts.now.timestamp())},
         "services": lambda stack: ["service"],
     }
@@ -61,6 +62,8 @@ def test_the_shipped_parameter_files_use_the_production_profile(file: str) -> No
         ({"mariadb_corrections": False}, ["corrections"]),
         ({"mariadb_corrections": False, "servers": {"sw1": Server(True, 2048, 2048, has_corrections=False)}}, []),
         ({"galera_nodes": ["sw1", "sw2"], "swarm_managers": 1}, ["members", "managers"]),
+        ({"scheduler_failure": "sw3: the repository cannot store data"}, ["backup", "archive", "schedule"]),
+        ({"with_backups": None}, ["schedule"]),
         ({"firewall": "never"}, ["firewall"]),
         ({"engine_versions": {"sw1": "29.8.0", "sw2": "28.5.2", "sw3": "30.0.0"}}, []),
         ({"engine_versions": {"sw1": "29.8.0", "sw2": "29.1.3", "sw3": "29.8.0"}}, ["docker"]),

@@ -41,7 +41,7 @@ VALID: dict[str, str] = {
     "mariadb_cluster_name": "galera", "galera_nodes": "sw1", "mariadb_data_path": "/srv/mariadb", "mariadb_init_scripts": "init/scripts",
     "mariadb_buffer_pool": "128M", "mariadb_settings": "max_connections=500", "mariadb_unreplicated": "app.cache", "mariadb_database": "app", "mariadb_user": "app", "mariadb_password": "generate",
     "mariadb_databases": "shop", "mariadb_users": "etl=file:~/etl", "mariadb_grants": "SELECT, SHOW VIEW on shop to etl", "rotate_users": "etl",
-    "mariadb_admin": "dba", "replace": "sw3", "recover_member": "sw3", "backup_repository": "backups/lab", "backup_password": "file:~/password", "backup_keep": "7 daily", "restore_snapshot": "1a2b3c4d", "restore_cluster": "lab", "restore_to": "2026-11-28 14:03:07", "standby_of": "params/other.yaml", "on_finish": "~/bin/tell", "on_failure": "https://hooks.example:8443/a/b", "runs_store": "s3://bucket/runs", "confirm": "DESTROY",
+    "mariadb_admin": "dba", "replace": "sw3", "recover_member": "sw3", "restore_from": "sw3", "backup_repository": "backups/lab", "backup_password": "file:~/password", "backup_keep": "7 daily", "restore_snapshot": "1a2b3c4d", "restore_cluster": "lab", "restore_to": "2026-11-28 14:03:07", "standby_of": "params/other.yaml", "on_finish": "~/bin/tell", "on_failure": "https://hooks.example:8443/a/b", "runs_store": "s3://bucket/runs", "confirm": "DESTROY",
 }  # fmt: skip
 
 PAYLOADS = [

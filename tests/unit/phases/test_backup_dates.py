@@ -62,7 +62,13 @@ def test_no_backup_is_removed_if_the_clock_is_ahead_of_most_nodes(
     monkeypatch.setattr(step, "repository_of", lambda book: repository)
     monkeypatch.setattr(step, "contents_of", repository.contents)
     monkeypatch.setattr(Book, "fleet", fleet_with_clocks(*node_lags_days))
-    book = open_book("26", nodes=["sw1", "sw2", "sw3"], backup_maintain=True, with_backups=with_backups)
+    book = open_book(
+        "26",
+        nodes=["sw1", "sw2", "sw3"],
+        backup_maintain=True,
+        with_backups=with_backups,
+        backup_repository="repository",
+    )
     seen = replace(step.take.observe(book), takes_backup=not with_backups, source="sw1")
 
     actions = {change.action for change in step.take.plan(book.params, seen)}

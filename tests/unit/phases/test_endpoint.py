@@ -122,7 +122,7 @@ def test_several_writers_skip_the_endpoints_steps_in_the_build(open_book, phase,
 
 
 def test_notebook_20_runs_only_on_request() -> None:
-    assert selected_notebooks(Params(), None, None, None)[-1] == "08"
+    assert selected_notebooks(Params(), None, None, None)[-2:] == ["08", "11"]
     assert selected_notebooks(Params(), None, None, "20") == ["20"]
     assert "20" in PHASES["90"].undoes
 

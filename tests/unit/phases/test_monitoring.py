@@ -198,8 +198,8 @@ def test_services_that_are_not_running_are_listed() -> None:
 
 
 def test_enabling_monitoring_adds_notebook_24_to_a_run() -> None:
-    assert selected_notebooks(Params(with_watch=True), None, None, None)[-2:] == ["08", "24"]
-    assert selected_notebooks(Params(with_watch=True), "07", None, None) == ["07", "08", "24"]
+    assert selected_notebooks(Params(with_watch=True), None, None, None)[-3:] == ["08", "24", "11"]
+    assert selected_notebooks(Params(with_watch=True), "07", None, None) == ["07", "08", "24", "11"]
     assert selected_notebooks(Params(), None, None, "24") == ["24"]
     assert {"24"} <= set(PHASES["90"].undoes) & set(PHASES["91"].undoes)
 

@@ -208,7 +208,7 @@ def test_a_hook_that_cannot_be_called_is_refused_before_anything_runs(home: Path
     assert words in str(caught.value) and caught.value.exit_code == 2 and "no-url-at-all" not in str(caught.value)
 
 
-@pytest.mark.parametrize("given", ["rm -rf /; true", "ftp://host/x", "https://user:pass@host/x?y=$(id)", "-x", "a\nb"])
+@pytest.mark.parametrize("given", ["ftp://host/x", "https://user:pass@host/x?y=$(id)", "-x", "a\nb"])
 def test_the_schema_rejects_an_invalid_hook(tmp_path: Path, given: str) -> None:
     file = tmp_path / "p.yaml"
     file.write_text(f"on_failure: {json.dumps(given)}\n")

@@ -282,4 +282,4 @@ def test_a_gap_is_current_until_a_backup_ends_it():
     assert broken[BackupMetric.GAP] >= before
 
     ended = metrics_of([backup(10, hour=0), backup(20, hour=3)], segments)
-    assert ended == {BackupMetric.RESTORABLE: at(3), BackupMetric.GAP: at(3)}
+    assert ended == {BackupMetric.RESTORABLE: at(3), BackupMetric.EARLIEST: at(0), BackupMetric.GAP: at(3)}

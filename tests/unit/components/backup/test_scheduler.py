@@ -56,7 +56,7 @@ def test_forged_snapshots_do_not_make_real_backups_expire():
     real = (backup("a", 31), backup("b", 29), backup("c", 1), backup("d", 0, complete=False))
     forged = tuple(backup("f", days) for days in range(-400, 25))
     segments = (segment("1", 10), segment("2", 8), replace(segment("3", 0), merged=True))
-    params = Params(with_backups=True, backup_maintain=True)
+    params = Params(with_backups=True, backup_repository="rest:https://backup.test/", backup_maintain=True)
     for snapshots in (real, real + forged):
         seen = RepositoryState("repository", True, NOW, snapshots, segments, owner="lab/galera", takes_backup=False)
         (change,) = TakeBackup().plan(params, seen)

@@ -1,6 +1,7 @@
 """The decisions and metrics of one scheduler round, with a simulated member and repository."""
 
 import contextlib
+import json
 import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -76,6 +77,9 @@ class SimulatedScheduler(scheduler.Scheduler):
     def _any_scheduler_busy(self):
         return False
 
+    def _purge_archived_logs(self, log, gaps):
+        pass
+
     def _back_up(self):
         self.has_backed_up = True
 
@@ -88,7 +92,6 @@ class SimulatedScheduler(scheduler.Scheduler):
 @pytest.fixture(autouse=True)
 def _local_files(home, monkeypatch):
     monkeypatch.setattr(scheduler, "METRICS", str(home))
-    monkeypatch.setattr(scheduler, "ROOT", home)
     monkeypatch.setattr(scheduler, "STATUS", str(home / "status.json"))
     monkeypatch.setattr(scheduler, "protection_status", lambda *_: scheduler.APPEND_ONLY)
     monkeypatch.setattr(scheduler, "_listen_on_busy_port", contextlib.nullcontext)
@@ -172,3 +175,17 @@ def test_a_failed_test_restore_is_stored_but_an_outage_is_not(monkeypatch, error
     with pytest.raises(type(error)):
         member._test_restore(backup())
     assert member.repository.saved_tags == saved_tags
+
+
+def test_failed_uploads_are_reported_after_two_rounds_until_one_succeeds(home, monkeypatch):
+    member = SimulatedScheduler(Contents([backup()], [segment()]))
+
+    def report_after_round():
+        member._attempt("error", member._run_counted_round)
+        return json.loads((home / "status.json").read_text())["failing"]
+
+    with monkeypatch.context() as patch:
+        patch.setattr(member.repository, "contents", lambda since: None)
+        assert [bool(report_after_round()) for _ in range(3)] == [False, True, True]
+    assert 'task="archive"} 3' in (home / "tasks.prom").read_text()
+    assert report_after_round() == ""

@@ -137,7 +137,9 @@ def test_maintenance_deletes_only_the_expired_backups_and_segments_of_its_own_cl
     monkeypatch.setattr(step, "repository_of", lambda _: repository)
     fill_repository(home / "db", 14, 7, timedelta(hours=12))
     before, now = repository.contents(), datetime.now(UTC)
-    params = Params.model_construct(with_backups=True, backup_days=5, archive_days=2, backup_hours=21)
+    params = Params.model_construct(
+        with_backups=True, backup_repository="rest:https://backup.test/", backup_days=5, archive_days=2, backup_hours=21
+    )
     seen = step.RepositoryState(
         "db", True, now, before.snapshots, before.segments, owner=before.snapshots[0].owner, takes_backup=False
     )
