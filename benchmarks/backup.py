@@ -101,7 +101,7 @@ def measure_round(lab: Lab) -> dict[str, tuple[float, float, float]]:
     lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | repository), "utf-8")
     command_s = lab.command("backup")
     backup = backup_s, _step_seconds(lab, "Take a backup"), command_s
-    command_s = lab.command("restore", "--yes")
+    command_s = lab.command("restore", "--yes", "--snapshot", "latest")
     return {"backup": backup, "restore": (restore_s, _step_seconds(lab, "Restore the backup"), command_s)}
 
 

@@ -26,7 +26,7 @@ def _time_commands(lab: Lab, name: str, writer: str, *without: str) -> dict[str,
         "alter": lab.command("alter", f"ALTER TABLE {name} ADD note TEXT", "--yes"),
         "backup": lab.command("backup"),
         "restore --only": lab.command("restore", "--only", f"app.{name}", "--into", name),
-        "restore": lab.command("restore", "--yes", *without),
+        "restore": lab.command("restore", "--yes", "--snapshot", "latest", *without),
     }
 
 

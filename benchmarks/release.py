@@ -82,7 +82,7 @@ def _measure_replay(lab: Lab, gtid: str) -> float:
     def restore(*options: str) -> float:
         return lab.command("restore", "--only", "app.small", "--into", f"copy_{secrets.token_hex(4)}", *options)
 
-    return restore("--to", gtid) - restore()
+    return restore("--to", gtid) - restore("--snapshot", "latest")
 
 
 def _compare[Side](title: str, sides: Sequence[Side], repeat: int, measure: Callable[[Side], float]) -> list[str]:

@@ -144,7 +144,7 @@ def _operations(lab: Lab, only: str, *, disruptive: bool = True) -> Figures:
         _free_space(control)
         figures["switch-writer"] = _measure(lab, "switch-writer", control.other)
     if disruptive:
-        figures["restore"] = _measure(lab, "restore", "--yes")
+        figures["restore"] = _measure(lab, "restore", "--yes", "--snapshot", "latest")
         with _control(lab) as control:
             _free_space(control)
     return figures

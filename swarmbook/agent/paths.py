@@ -23,6 +23,9 @@ SET_ASIDE_CAUSE = DATA / "set-aside-cause"
 UNCOMPARED = ROOT / "uncompared"
 #: The name of the folder in the data folder that holds the node's own restic repository.
 BACKUPS_FOLDER = "backups"
+#: The folders in ROOT in which a full restore and the restore of a table prepare their data.
+RESTORE_FOLDER = "restore.new"
+COPY_FOLDER = "copy"
 #: The folder for runtime files. Only root may write to it, because root would follow a symlink that the server placed
 #: there.
 RUN = Path("/run/galera")

@@ -161,7 +161,7 @@ def restore_kit(file: Path, identity: Path, name: str, given: tuple[str, ...], *
     before_database = [number for number in phase_numbers(Kind.BUILD) if number < PhaseId.GALERA]
     if (built := Session(params, before_database, "restore-kit", **options).run()).exit_code:
         exit_with(built)
-    values = {"restore_cluster": original, "restore_to": target, "recovery_began": began}
+    values = {"restore_cluster": original, "restore_to": target, "recovery_began": began, "backup_required": False}
     params = params_from_record({**requested.model_dump(), **values}, "the recovery kit")
     restore = [*with_services(COMMAND_NOTEBOOKS["restore"], params), PhaseId.RECOVERY_REPORT]
     exit_with(Session(params, restore, "restore-kit", **options).run())

@@ -9,6 +9,8 @@ _PARAMETER_BY_METHOD = {
     "managers": "swarm_managers",
     "members": "galera_nodes",
     "subnets": "overlay_subnet",
+    "schedules_backups": "with_backups",
+    "schedules_to_repository": "with_backups",
     "walled": "firewall",
     "packages_go": "undo_packages",
 }

@@ -57,6 +57,8 @@ class RecoveryKit:
         """Return the subset of this kit that is needed to build and restore a new cluster with another name."""
         kept = {key: value for key, value in self.parameters.items() if not _PARAMETERS_TO_RESET.fullmatch(key)}
         files = {path: content for path, content in self.files.items() if _FILES_FOR_NEW_CLUSTER.fullmatch(path)}
+        if self.parameters.get("with_backups") is False:
+            kept["with_backups"] = False
         if self.parameters.get("with_backups") and self.parameters.get("backup_repository"):
             files[f"cluster/{_RESERVED_REPOSITORY_FILE}"] = str(self.parameters["backup_repository"]).encode()
         return RecoveryKit({**kept, "cluster": name}, files)

@@ -40,7 +40,7 @@ KINDS = {
     "scale": Trial(("scale",)),
     "all": rotation("all"),
     "replace": Trial(("replace", "a3"), {"replace": ["a3"]}),
-    "restore": Trial(("restore",)),
+    "restore": Trial(("restore", "--snapshot", "latest"), {"restore_snapshot": "latest"}),
     "database": rotation("database", "consul-tokens"),
     "roll-engines": Trial(("roll", "engines"), {"roll": "engines"}),
     "roll-members": Trial(("roll", "members"), {"roll": "members"}),

@@ -185,6 +185,6 @@ def test_the_applications_survive_a_switchover_a_failover_a_backup_and_a_restore
     use("Killed")
     lab.book("backup", "--verify").expect(0)
     use("Saved")
-    lab.book("restore", "--yes").expect(0)
+    lab.book("restore", "--yes", "--snapshot", "latest").expect(0)
     names.remove("Saved")
     use("Restored")

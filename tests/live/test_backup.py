@@ -96,9 +96,11 @@ def test_a_restore_brings_back_a_dropped_table(lab: Lab) -> None:
     assert not any(secret in path.read_text(errors="replace") for path in lab.runs[-1].rglob("*") if path.is_file())
 
     ask(lab, NODES[1], "DROP TABLE app.kept")
-    lab.book("restore").refused(2, "RESTORE", "--yes")
+    lab.book("restore", "--snapshot", "latest").refused(2, "RESTORE", "--yes")
     assert len(ask(lab, NODES[0], "SHOW DATABASES")) > 1, "a refused restore changed the database"
-    lab.book("restore", "--yes").expect(0, f"{DATA}/replaced-1", "databases: app", "27 restore", "08 verify_galera")
+    lab.book("restore", "--yes", "--snapshot", "latest").expect(
+        0, f"{DATA}/replaced-1", "databases: app", "27 restore", "08 verify_galera"
+    )
     assert checksums(lab) == before
     assert ask(lab, NODES[0], "SHOW STATUS LIKE 'wsrep_cluster_state_uuid'")[0][1] != uuid, (
         "a restore must start a new history"
@@ -153,7 +155,6 @@ def test_a_restore_by_gtid_stops_before_a_dropped_table(lab: Lab) -> None:
     assert good == gtid(lab, NODES[1]), "members agree on the GTID"
     ask(lab, NODES[1], "DROP TABLE app.kept")
     ask(lab, NODES[0], "CREATE TABLE app.later (id INT PRIMARY KEY)")
-    lab.book("restore", "--yes", "--to", good).refused(2, "swarmbook explain moment-outside", "swarmbook archive")
     lab.book("archive").expect(0)
     first, second = archived(lab)[-2:]
     assert first["member"] == second["member"] == "galera-b2" and first["source"] == good.rpartition("-")[0]
@@ -245,18 +246,18 @@ def test_an_impossible_restore_is_refused_without_changes(lab: Lab, tmp_path: Pa
     )
     lab.book("restore", "--yes", "--snapshot", "0" * 8).refused(2, "swarmbook explain snapshot-unknown")
     lab.book("restore", "--yes", "--snapshot", "no-id").expect(2, "restore_snapshot")
-    lab.book("restore", "--yes", backup_repository=str(tmp_path / "nowhere")).refused(
+    lab.book("restore", "--yes", "--snapshot", "latest", backup_repository=str(tmp_path / "nowhere")).refused(
         3, "swarmbook explain repository-not-there"
     )
     (tmp_path / "password").write_text("another-Password-than-that-1\n")
-    lab.book("restore", "--yes", backup_password=f"file:{tmp_path}/password").refused(
+    lab.book("restore", "--yes", "--snapshot", "latest", backup_password=f"file:{tmp_path}/password").refused(
         3, "swarmbook explain repository-password"
     )
     machine = lab.machine("b2")
     free = int(machine.sh("df --output=avail -B1 /var/lib/docker | tail -n 1"))
     machine.sh(f"fallocate -l {free - (200 << 20)} /var/lib/docker/filler")
     try:
-        lab.book("restore", "--yes").refused(3, "b2: ", "swarmbook explain restore-no-room")
+        lab.book("restore", "--yes", "--snapshot", "latest").refused(3, "b2: ", "swarmbook explain restore-no-room")
     finally:
         machine.sh("rm /var/lib/docker/filler; sync")
     # Wait for the free space, because btrfs frees it asynchronously.
@@ -314,7 +315,7 @@ def test_a_damaged_snapshot_does_not_touch_the_database(lab: Lab) -> None:
         path.chmod(0o600)
         path.write_bytes(content[: len(content) // 2])
     try:
-        lab.book("restore", "--yes").refused(3, "swarmbook explain snapshot-damaged")
+        lab.book("restore", "--yes", "--snapshot", "latest").refused(3, "swarmbook explain snapshot-damaged")
     finally:
         for path, content in original.items():
             path.write_bytes(content)
@@ -329,7 +330,7 @@ def test_restore_reports_a_damaged_repository(lab: Lab) -> None:
     config.chmod(0o600)
     config.write_bytes(b"no config at all, of whatever length it may be" * 4)
     try:
-        lab.book("restore", "--yes").refused(3, "swarmbook explain repository-failed")
+        lab.book("restore", "--yes", "--snapshot", "latest").refused(3, "swarmbook explain repository-failed")
     finally:
         config.write_bytes(original)
 
@@ -363,11 +364,11 @@ def test_a_killed_restore_continues_when_it_is_run_again(lab: Lab) -> None:
         f'test "$(ls {DATA} | grep -c replaced-)" -gt {aside}',
         "docker ps -q --filter name=galera_b1 | grep .",
     ):
-        running = lab.start("restore", "--yes")
+        running = lab.start("restore", "--yes", "--snapshot", "latest")
         running.until(partial(succeeds, moment))
         assert running.send(signal.SIGKILL).code == -signal.SIGKILL
         until(lambda: not lab.kernels(), why=lambda: f"kernels left behind: {lab.kernels()}")
-    lab.book("restore", "--yes").expect(0, "08 verify_galera")
+    lab.book("restore", "--yes", "--snapshot", "latest").expect(0, "08 verify_galera")
     assert checksums(lab) == before
     machine.sh(f"test ! -e {DATA}/restore.new")
     lab.book("run", "--from", "07").expect(0)

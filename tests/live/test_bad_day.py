@@ -57,12 +57,12 @@ def assert_latest_is_live(lab):
     assert rows(lab, "copy") == rows(lab, "app")
 
 
-def test_a_plain_restore_counts_the_commits_that_latest_replays(lab):
+def test_a_plain_restore_replays_the_commits_that_the_backup_lacks(lab):
     write(lab, "after the backup", 7)
-    lab.book("archive").expect(0)
-    assert " 7 " in restore_copy(lab).expect(0, "--to latest").err
+    restore_copy(lab, "--snapshot", "latest").expect(0)
     assert rows(lab, "copy") == []
-    assert_latest_is_live(lab)
+    restore_copy(lab).expect(0)
+    assert rows(lab, "copy") == rows(lab, "app")
 
 
 def test_a_restore_works_from_a_read_only_repository(lab, disk):

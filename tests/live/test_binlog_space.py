@@ -14,7 +14,9 @@ DATA = "/srv/small"
 
 @pytest.fixture
 def lab(make_lab):
-    return make_lab(["b1"], defaults=True, swarm_managers=1, endpoint_writer_port=WRITER, mariadb_data_path=DATA)
+    return make_lab(
+        ["b1"], defaults=True, swarm_managers=1, endpoint_writer_port=WRITER, mariadb_data_path=DATA, with_backups=False
+    )
 
 
 def test_binary_logs_do_not_fill_the_disk(lab):

@@ -94,9 +94,9 @@ def test_sql_opens_a_prompt_without_a_password_on_a_command_line(lab):
 def test_a_restore_replaces_the_data_of_every_member_only_after_confirmation(lab):
     lab.book("backup").expect(0)
     ask(lab, "x1", "UPDATE kept SET id = 3 WHERE id = 2")
-    lab.book("restore").refused(2, "RESTORE", "--yes")
+    lab.book("restore", "--snapshot", "latest").refused(2, "RESTORE", "--yes")
     assert [stored_ids(lab, node) for node in NODES] == [[1, 3]] * 2
-    lab.book("restore", "--yes").expect(0)
+    lab.book("restore", "--yes", "--snapshot", "latest").expect(0)
     assert [stored_ids(lab, node) for node in NODES] == [[1, 2]] * 2
 
 

@@ -14,7 +14,7 @@ ORDERS = """CREATE TABLE parent (id INT PRIMARY KEY); CREATE TABLE log LIKE pare
 CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY, a INT, b INT, own INT, price FLOAT,
   CONSTRAINT named FOREIGN KEY (a) REFERENCES parent (id) ON DELETE CASCADE, FOREIGN KEY (b) REFERENCES parent (id),
   FOREIGN KEY (own) REFERENCES orders (id));
-CREATE TRIGGER logged AFTER INSERT ON orders FOR EACH ROW INSERT INTO log VALUES (NEW.id);
+CREATE TRIGGER logged AFTER INSERT ON orders FOR EACH ROW INSERT INTO log /* kept; */ VALUES (NEW.id);
 INSERT INTO parent VALUES (1), (2); INSERT INTO orders (a, price) VALUES (1, 1.2345678), (2, 3), (2, 4), (1, 5);
 DELETE FROM orders WHERE id = 4"""
 SHOP = """CREATE DATABASE shop CHARACTER SET latin1; USE shop; CREATE SEQUENCE ids NOCACHE;
@@ -47,7 +47,9 @@ def sql(lab, statements, *options):
 
 def dump(lab, *names):
     member = "docker exec $(docker ps -qf name=galera_n2) mariadb-dump"
-    return lab.machine("n2").sh(f"{member} --single-transaction --skip-comments --dump-history {' '.join(names)}")
+    text = lab.machine("n2").sh(f"{member} --single-transaction --skip-comments --dump-history {' '.join(names)}")
+    # A rename quotes the table's name in its triggers.
+    return text.replace("`", "")
 
 
 def test_a_dropped_table_comes_back_while_a_node_is_off(lab, without_restic):
@@ -124,6 +126,16 @@ def test_a_damaged_copy_is_reported_and_another_can_be_used(lab):
     lab.book(*copy, "--from", "n2").expect(0)
     assert sql(lab, "SELECT id FROM spare.spare", "--root") == ["id", "5"]
     lab.machine("n3").sh(f"rm {damaged}")
+
+
+def test_a_replaced_node_gets_its_own_backup(lab):
+    lab.ensure_built()
+    lab.book("replace", "n3", "--yes").expect(0, "n3's backups")
+    sql(lab, "CREATE TABLE last (id INT PRIMARY KEY); INSERT INTO last VALUES (6)")
+    sql(lab, "DROP TABLE last")
+    (reader, *_) = (row["node"] for row in reversed(lab.book("status", "--json").json) if "fenced" in row["galera"])
+    lab.book("restore", "--only", "app.last", "--into", "app", "--from", reader).expect(0)
+    assert sql(lab, "SELECT id FROM last") == ["id", "6"]
 
 
 def test_with_backups_false_removes_the_schedulers(lab):

@@ -178,9 +178,10 @@ class Outage:
         copy = f"copy_{self.node}"
         self.is_recorded("restore", "--only", "app.t", "--into", copy, "--to", "latest")
         assert self.value(f"SELECT COUNT(*) FROM {copy}.t") == count
+        gtid = self.value("SELECT WSREP_LAST_SEEN_GTID()")
         self.value("DELETE FROM app.t; SELECT 1")
-        self.is_refused("restore", "--yes").expect(3, *self.without)
-        self.is_recorded("restore", "--yes", "--to", "latest", *self.without)
+        self.is_refused("restore", "--yes", "--snapshot", "latest").expect(3, *self.without)
+        self.is_recorded("restore", "--yes", "--to", gtid, *self.without)
         assert self.value("SELECT COUNT(*) FROM app.t") == count
 
 

@@ -51,7 +51,7 @@ def test_a_commit_that_the_other_members_rejected_is_recovered(cluster):
 def test_a_restore_is_undone(cluster):
     cluster.book("backup").expect(0)
     app(cluster, "INSERT INTO kept VALUES (1, 'after the backup')")
-    cluster.book("restore", "--yes").expect(0)
+    cluster.book("restore", "--yes", "--snapshot", "latest").expect(0)
     writer(cluster)
     app(cluster, "INSERT INTO kept VALUES (2, 'after the restore')")
     assert app(cluster, "SELECT id FROM kept") == [(2,)]
@@ -67,7 +67,7 @@ def test_a_restore_is_undone_although_a_node_lacks_the_replaced_data(cluster):
         cluster.machine(node).sh(f"rm -rf {FOLDER}/replaced-*")
     cluster.book("backup").expect(0)
     app(cluster, "INSERT INTO kept VALUES (1, 'after the backup')")
-    cluster.book("restore", "--yes").expect(0)
+    cluster.book("restore", "--yes", "--snapshot", "latest").expect(0)
     cluster.machine(NODES[2]).sh(f"rm -r {FOLDER}/replaced-1")
     names = dict(zip(["sw1", "sw2", "sw3"], NODES))
     check, swap, start, backup = commands_of("backup.md", "Undo a full restore", names)
@@ -148,7 +148,7 @@ def test_the_user_names_the_backup_if_either_of_two_may_be_the_latest(make_lab):
     old.book("export-kit", "--to", f"{key}.pub", "--out", str(kit)).expect(0)
     restore_kit = ["restore-kit", str(kit), "-i", str(key), "--as", new.name, "--yes"]
     for refusal in (
-        old.book("restore", "--yes"),
+        old.book("restore", "--yes", "--snapshot", "latest"),
         old.book("restore", "--only", "app", "--yes"),
         new.swarmbook(*restore_kit),
     ):

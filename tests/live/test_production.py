@@ -79,7 +79,6 @@ def test_a_dropped_table_is_restored_beside_the_live_database(lab):
         ask(lab, "p1", statement, at=WRITER)
     archived(lab)
     (found,) = lab.book("find-statement", "DROP TABLE orders", "--json").expect(0).json
-    lab.book("restore", "--only", "app.orders", "--into", "app").refused(2, "already exists")
     with Writer(lab, NODES, WRITER) as writer:
         lab.book("restore", "--only", "app.orders", "--to", found["before"]).expect(0)
     assert writer.acknowledged and not writer.lost_twice

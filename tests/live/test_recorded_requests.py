@@ -53,7 +53,7 @@ def lab(make_lab, tmp_path_factory):
     swarmbook("run")
     swarmbook("alter", "--file", "people.sql", "--yes")
     swarmbook("backup")
-    swarmbook("restore", "--yes")
+    swarmbook("restore", "--yes", "--snapshot", "latest")
     swarmbook("rotate", "gossip-key", "consul-tokens", "--yes")
     return made
 

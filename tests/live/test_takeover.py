@@ -309,7 +309,7 @@ def test_no_restore_leaves_a_replica_position_ahead_of_the_clusters_own_gtids(ma
 
     set_replica_position(5000)
     lab.book("backup").expect(0)
-    lab.book("restore", "--yes").expect(0)
+    lab.book("restore", "--yes", "--snapshot", "latest").expect(0)
     assert own_number(lab) > 5000
 
     # A run that is killed after the member has started leaves the restore's marker.
@@ -319,7 +319,7 @@ def test_no_restore_leaves_a_replica_position_ahead_of_the_clusters_own_gtids(ma
     lab.book("run", "--only", "07").expect(0)
     assert own_number(lab) > 900_000
 
-    lab.book("restore", "--yes", mariadb_binlog_days=0).expect(0)
+    lab.book("restore", "--yes", "--snapshot", "latest", mariadb_binlog_days=0).expect(0)
     lab.book("run", "--only", "07").expect(0)
     write(lab, "CREATE TABLE later (id INT PRIMARY KEY)")
     ((position,),) = ask(lab, "o1", "SELECT @@gtid_slave_pos")

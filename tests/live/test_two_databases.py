@@ -119,7 +119,7 @@ def test_the_second_database_is_restored_and_recovered(lab: Lab) -> None:
     with first_database_unaffected(lab):
         lab.book("backup", **SHOP).expect(0)
         shop_sql(lab, "t2", "DROP TABLE kept")
-        lab.book("restore", "--yes", **SHOP).expect(0)
+        lab.book("restore", "--yes", "--snapshot", "latest", **SHOP).expect(0)
         assert {shop_sql(lab, node, "SELECT id FROM kept") for node in NODES} == {"42"}
         for node in NODES:
             lab.machine("t1").sh(f"docker service scale -d shop_{node}=0")

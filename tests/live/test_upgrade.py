@@ -65,7 +65,9 @@ def test_a_backup_from_another_mariadb_series_is_refused(lab: Lab) -> None:
     """The backup itself is valid: it passes a test restore on the series that made it."""
     built(lab)
     lab.book("backup", "--verify", **OLD).expect(0)
-    lab.book("restore").refused(2, "MariaDB 10.11", "swarmbook explain snapshot-of-another-series")
+    lab.book("restore", "--snapshot", "latest").refused(
+        2, "MariaDB 10.11", "swarmbook explain snapshot-of-another-series"
+    )
 
 
 def test_members_are_upgraded_one_after_the_other_and_nothing_is_lost(lab: Lab) -> None:

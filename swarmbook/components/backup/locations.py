@@ -8,7 +8,13 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.backup.node_repository import NODE_PASSWORD, NodeRepository
-from swarmbook.components.backup.repository import contents_to_restore, may_have_backups, repository_of
+from swarmbook.components.backup.repository import (
+    contents_to_restore,
+    may_have_backups,
+    repositories_used_by,
+    repository_address,
+    repository_of,
+)
 from swarmbook.components.backup.restic import Contents, Restic, damaged_repository_error
 
 #: The name of the location that the parameter of this name describes. Every other location has its node's name.
@@ -70,7 +76,10 @@ def list_locations(book: Book, owner: str, restore_to: str | None) -> Locations:
                 with book.cluster.read_only():
                     repositories[CONFIGURED] = repository_of(book)
             except WorldError as error:
-                results[CONFIGURED] = error
+                is_unused = error.code is Code.REPOSITORY_NOT_THERE and repository_address(
+                    book
+                ) not in repositories_used_by(book.cluster)
+                results[CONFIGURED] = None if is_unused and on_nodes else error
     results |= {node: result.result() for node, result in pending.items()}
     listings = {name: result for name, result in results.items() if isinstance(result, Contents)}
     errors = {name: result for name, result in results.items() if isinstance(result, WorldError)}

@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from swarmbook.agent.binlog_space import reserve_bytes
+from swarmbook.agent.paths import COPY_FOLDER, RESTORE_FOLDER, ROOT
 from swarmbook.base.errors import WorldError
 from swarmbook.components.backup.mbstream import required_space
 from swarmbook.components.backup.restic import Contents, Restic, ids_to_forget
@@ -92,6 +93,9 @@ class NodeStorage:
     def tidy(self, contents: Contents, *, takes_backups: bool) -> Contents:
         """Remove what has expired, and then the oldest backups while space is short. Return the remaining contents."""
         is_due = time.monotonic() - self._expired_at >= _EXPIRY_INTERVAL.total_seconds()
+        # A restore on this node uses the reserve for its purpose, and may be reading the oldest backup.
+        if any((ROOT / name).exists() for name in (RESTORE_FOLDER, COPY_FOLDER)) and not is_due:
+            return contents
         while not contents.damage and (is_due or self._missing_bytes(latest_size(contents))):
             ids = expired_ids(contents, self._owner, datetime.now(UTC), days=self._days, takes_backups=takes_backups)
             if not ids and not is_due and not (ids := oldest_ids(contents)):

@@ -118,6 +118,7 @@ class Schedule:
         has_readers: The cluster has read-only members, so its writer runs no test restore.
         settings: The operator's server settings that a test restore needs.
         binlog_max_mb: The parameter ``mariadb_binlog_max_mb``.
+        series: The parameter ``mariadb_version``.
     """
 
     cluster: str
@@ -136,6 +137,7 @@ class Schedule:
     has_readers: bool = False
     settings: Sequence[str] = ()
     binlog_max_mb: int = 0
+    series: str = ""
 
     @property
     def owner(self) -> str:
@@ -206,7 +208,9 @@ class Scheduler:
         self._requests: RoundRequests | None = None
         self._cleaned_for = ""
         self._failed_rounds = 0
+        #: What makes the stored backups doubtful.
         self._damage = ""
+        self._started_at = datetime.now(UTC)
         self._oldest_backup: datetime | None = None
         #: By task: the number of consecutive failures, and the time of the next attempt.
         self._failures = dict.fromkeys(("backup", "shard", *(["restore"] if schedule.tests else [])), (0, 0.0))
@@ -251,7 +255,7 @@ class Scheduler:
             return self._status["error"]
         if self._failures["backup"][0] >= _REPORTED_FAILURES:
             return self._status["backup_error"]
-        return self._damage and f"a snapshot cannot be read: {self._damage}"
+        return self._damage
 
     def _attempt(self, key: str, work: Callable[[], None]) -> bool:
         message = ""
@@ -304,7 +308,7 @@ class Scheduler:
             raise WorldError(
                 "the repository was not found", seen=schedule.repository, next="swarmbook run PARAMS --only 11"
             )
-        self._damage = contents.damage
+        self._damage = self._describe_damage(contents)
         if self._login and self._status["protection"] != APPEND_ONLY:
             self._status["protection"] = protection_status(
                 schedule.repository, self._login.reveal(), schedule.wait_s, schedule.ca
@@ -344,6 +348,9 @@ class Scheduler:
         )
         bases = base_backups(coverages, log, schedule.archive_days, chain.history) if log.on else []
         last = backups[-1] if backups and (bases or not log.on) else None
+        # After an upgrade, a backup of the old series cannot be restored.
+        if last and last.series != schedule.series and last.time < self._started_at and schedule.series:
+            last = None
         segments = bases[-1].segments if bases else ()
         self._publish(last, segments[-1] if segments else None, contents.test_restore_times)
         self._publish_archive_state(bases, chain, backups, contents)
@@ -356,7 +363,7 @@ class Scheduler:
         untested = last if last and restore_due(last, tested, now) else None
         is_first = self._storage is not None and last is None
         self._start_worker(needed and not is_exempt, untested, busy=busy, writable=writable == "1", at_once=is_first)
-        add_shard = self._may_start("shard", needed=self._listing.is_full)
+        add_shard = self._may_start("shard", needed=self._listing.is_full and not self._storage)
         self._oldest_backup = own_backups[0].time if own_backups else None
         if self._storage and bases:
             self._storage.require_reserve(latest_size(contents))
@@ -380,6 +387,15 @@ class Scheduler:
         if self._cleaned_for != self._listing.open_shard:
             self._cleaned_for = self._listing.open_shard
             self._listing.clean_cache()
+
+    def _describe_damage(self, contents: Contents) -> str:
+        if contents.damage:
+            return f"a snapshot cannot be read: {contents.damage}"
+        # The metrics cannot show this, because a test that passed on another node would hide the failure.
+        passed = max(contents.test_restore_times, default=datetime.fromtimestamp(0, UTC))
+        if self._storage and not self._status["exempt"] and any(at > passed for at in contents.failed_test_times):
+            return "the last test restore of this node's backup has failed"
+        return ""
 
     def _was_promoted_since(self, coverage: Coverage, members: Mapping[str, Member]) -> bool:
         """Tell whether the cluster has replicated since a backup, which cannot be replayed, and no longer does."""
@@ -544,7 +560,9 @@ class Scheduler:
     ) -> None:
         """Publish what the repository shows, so that a restart of the scheduler clears no alert."""
         times = archive_metrics(bases) if bases else {}
-        if chain.number > 1:
+        if self._status["exempt"]:  # No backup will end a gap here, and the readers report on their own archives.
+            times.pop(BackupMetric.GAP, None)
+        elif chain.number > 1:
             rollback = backups[0].time if backups else datetime.now(UTC)
             times[BackupMetric.GAP] = max(rollback, times.get(BackupMetric.GAP, rollback))
         if contents.failed_test_times:

@@ -78,6 +78,7 @@ def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str
             tests=params.backup_test_restores,
             has_readers=params.with_endpoint and len(ranks) + len(params.without) > 1,
             settings=settings,
+            series=params.mariadb_version,
             binlog_max_mb=params.mariadb_binlog_max_mb if params.mariadb_binlog_days else 0,
         )
         service = {

@@ -178,7 +178,12 @@ def transfer(
         container=source.container,
         dump=dump,
         load=target.command(
-            "mariadb", f"--max-allowed-packet={_MAX_PACKET}", "--default-character-set=utf8mb4", *forced, target.name
+            "mariadb",
+            f"--max-allowed-packet={_MAX_PACKET}",
+            "--default-character-set=utf8mb4",
+            "--comments",
+            *forced,
+            target.name,
         ),
     )
     result = source.host.run(pipeline, check=False, timeout_s=source.timeout_s)

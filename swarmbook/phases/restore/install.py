@@ -2,6 +2,7 @@
 
 import uuid
 
+from swarmbook.agent.paths import RESTORE_FOLDER
 from swarmbook.book.book import Book
 from swarmbook.components.backup.pipes import MYSQL_UID
 from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, RESTORED_UUID_FILE, data_folder
@@ -9,8 +10,6 @@ from swarmbook.model.pitr import parse_target
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.ssh.commands import sh
 
-#: The directory next to the datadir in which the restored data is prepared.
-STAGING_DIR = "restore.new"
 #: A file in the data folder that describes how far the binary logs were replayed.
 REPLAYED_TO_FILE = "restored.to"
 #: Restored data starts a new Galera history with a new cluster UUID. Notebook 27 explains why.
@@ -44,7 +43,7 @@ echo @{gtid} > @{origin}
 echo @{backup_uuid} > @{uuid_file}
 mv -T @{new} data && echo @{mark} > restored.new && sync -f restored.new && mv -T restored.new @{restored}""",
             folder=data_folder(book.params),
-            new=STAGING_DIR,
+            new=RESTORE_FOLDER,
             state=_GRASTATE.format(uuid=cluster_uuid),
             user=MYSQL_UID,
             mark=f"{mark} {cluster_uuid}:0",

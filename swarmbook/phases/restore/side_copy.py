@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import islice
 
+from swarmbook.agent.paths import COPY_FOLDER
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
@@ -152,7 +153,14 @@ def _sources(book: Book) -> Iterator[RestoreSource]:
     if not is_found:
         if object_exists(book):
             raise _exists_error(f"the database {params.restore_only}")
-        yield find_source(book, locations)
+        source = find_source(book, locations)
+        # Anything that the end of the archive still has may lack its last commits.
+        if source.replay_plan:
+            raise _NotInBackup(
+                f"the archived logs show no removal of {params.restore_only}; nothing was changed",
+                next="correct the name, or give --to or --snapshot; to search the newest logs: swarmbook find-statement PARAMS DROP",
+            )
+        yield source
 
 
 def _exists_error(name: str) -> UsageError:
@@ -177,7 +185,7 @@ def _restore(book: Book, seen: _CopyState) -> _CopyState:
     host = book.fleet[seen.node]
     source = seen.source
     image = deployed_image(book, "galera")
-    folder = f"{data_folder(params)}/copy"
+    folder = f"{data_folder(params)}/{COPY_FOLDER}"
     try:
         host.run(cleanup_command(_SERVER, folder), check=False)  # a killed restore leaves its server running
         fetch(book, source.repository, seen.node, snapshot=source.snapshot, image=image, name=_CONTAINER, folder=folder)
@@ -237,6 +245,10 @@ def _load_in_place(book: Book, seen: _CopyState, source: Database, target: Datab
     if seen.comment is None:
         target.query(f"CREATE DATABASE IF NOT EXISTS `{target.name}` COLLATE {source.collation()}//")
     findings = return_objects(source, target, table)
+    if not table and (collation := target.collation()) != source.collation():
+        findings.append(
+            Check(seen.node, "WARNING: the existing database's collation", source.collation(), collation, ok=True)
+        )
     is_back = object_exists(book)
     actual = f"restored from {_describe(seen.source)}" if is_back else "missing"
     return [Check(seen.node, book.params.restore_only, "restored", actual, is_back), *findings]

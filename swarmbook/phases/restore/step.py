@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from swarmbook.agent.paths import RESTORE_FOLDER
 from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
@@ -29,9 +30,9 @@ from swarmbook.model.change import Action, Change, Todo, Word
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import parse_target
 from swarmbook.params import Params
-from swarmbook.phases.restore.install import STAGING_DIR, install_datadir, restore_marker
+from swarmbook.phases.restore.install import install_datadir, restore_marker
 from swarmbook.phases.restore.probe import DataDirectory, data_directory_probe
-from swarmbook.phases.restore.source import RestoreSource, find_source, names_no_point, seeding_source
+from swarmbook.phases.restore.source import RestoreSource, find_source, seeding_source
 from swarmbook.phases.restore.target import require_no_later_commits
 from swarmbook.ssh.commands import sh
 
@@ -99,7 +100,10 @@ class Restore(Step[RestoreState, DesiredRestore]):
 
     def observe(self, book: Book) -> RestoreState:
         require_swarm(book)
-        return self._observe_nodes(book, find_source(book))
+        seen = self._observe_nodes(book, find_source(book))
+        if seen.services and any(directory.data for directory in seen.directories.values()):
+            require_no_later_commits(book, seen.source)
+        return seen
 
     def _observe_nodes(self, book: Book, source: RestoreSource) -> RestoreState:
         params = book.params
@@ -186,7 +190,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 book.fleet[change.host].run(create_folder_command(wanted.params, label))
             for change in todo.take(Action.FETCH):
                 image = image_of(book, "galera")
-                new = f"{wanted.folder}/{STAGING_DIR}"
+                new = f"{wanted.folder}/{RESTORE_FOLDER}"
                 fetch(
                     book,
                     restic=source.repository,
@@ -199,7 +203,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             reached: ReplayPosition | None = None
             for change in todo.take(Action.REPLAY):
                 assert source.replay_plan is not None
-                new = f"{wanted.folder}/{STAGING_DIR}"
+                new = f"{wanted.folder}/{RESTORE_FOLDER}"
                 reached = replay(
                     book,
                     restic=source.repository,
@@ -210,7 +214,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                     folder=new,
                 )
             services = [change.service for change in todo.take(Action.REMOVE_MEMBER)]
-            if services and source.replay_plan and names_no_point(book):
+            if services and any(directory.data for directory in seen.directories.values()):
                 require_no_later_commits(book, source)
             _stop_members(book, services, list(seen.directories))
             # The schedulers then report the stopped members, so notebook 11 waits for a backup of the restored data.

@@ -19,6 +19,8 @@ _TEMPORARY_PREFIX = "swarmbook_restoring_"
 _ONLY_OBJECTS = ("--no-create-info", "--no-data")
 #: ALTER EVENT would also change the definer.
 _DISABLE_EVENTS = "UPDATE mysql.event SET status = 'DISABLED' WHERE db = DATABASE()//"
+_HIDDEN = "swarmbook_hidden"
+_REVEAL_ROUTINES = f"UPDATE mysql.proc SET db = DATABASE() WHERE db = '{_HIDDEN}'//"  # noqa: S608 - constants
 
 
 def return_objects(source: Database, target: Database, table: str) -> list[Check]:
@@ -43,7 +45,10 @@ def return_objects(source: Database, target: Database, table: str) -> list[Check
     if views := [item.name for item in missing if item.kind == "VIEW"]:
         errors += transfer(source, target, views, ["--no-data"], force=True)
     restored = list_objects(target)
-    restored_keys = foreign_keys(target, tables)
+    live_keys = foreign_keys(target, [item.name for item in restored])
+    restored_keys = [
+        key for key in live_keys if key.table in tables or (key.parent_database == target.name and key.parent in tables)
+    ]
     checks = [_omission(target, item, "an object of that name exists") for item in blocked]
     checks += [
         _omission(target, item, errors or "its table was not restored") for item in missing if item not in restored
@@ -73,20 +78,19 @@ def _omission(target: Database, item: SchemaObject, reason: str) -> Check:
 
 def _return_stored_programs(source: Database, target: Database, blocked: Sequence[SchemaObject]) -> str:
     """Copy the routines and the events, and return the server's errors."""
-    # The dump would replace a program of the same name.
-    drops = "".join(
-        f"DROP {item.kind} IF EXISTS {item.quoted}//"
+    # The dump would replace a program of the same name. The views still need these routines, so only hide them.
+    routines = (
+        f"UPDATE mysql.proc SET db = '{_HIDDEN}' WHERE db = DATABASE() AND type = '{item.kind}' "  # noqa: S608 - hexadecimal
+        f"AND name = CONVERT(x'{item.name.encode().hex()}' USING utf8mb3)//"
         for item in blocked
-        if _namespace(item) not in ("TABLE", "TRIGGER")
+        if _namespace(item) not in ("TABLE", "TRIGGER", "EVENT")
     )
-    source.query_in_database(drops + _DISABLE_EVENTS)
-    options = [
-        *_ONLY_OBJECTS,
-        "--routines",
-        "--events",
-        *(f"--ignore-table={item}" for item in list_objects(source) if item.kind in ("VIEW", "SEQUENCE")),
-    ]
-    return transfer(source, target, [], options, force=True)
+    events = (f"DROP EVENT {item.quoted}//" for item in blocked if item.kind == "EVENT")
+    source.query_in_database("".join([*routines, *events, _DISABLE_EVENTS]))
+    ignored = [f"--ignore-table={item}" for item in list_objects(source) if item.kind in ("VIEW", "SEQUENCE")]
+    errors = transfer(source, target, [], [*_ONLY_OBJECTS, "--routines", "--events", *ignored], force=True)
+    source.query_in_database(_REVEAL_ROUTINES)
+    return errors
 
 
 def _return_tables(

@@ -31,7 +31,7 @@ def collect_logs(book: Book) -> BinlogPosition | None:
     Returns:
         The members' position before that; None if they do not serve, or write no logs.
     """
-    if book.params.restore_cluster not in ("", book.params.cluster) or not (log := _members_position(book)):
+    if _is_of_another_cluster(book) or not (log := _members_position(book)):
         return None
     if node_repositories(book):
         request_rounds(book)
@@ -77,18 +77,25 @@ def settle_target(book: Book) -> str:
         return target or LATEST
     if book.phase == PhaseId.RESTORE_COPY:
         return "" if is_dropped(book) else target
-    if target:
+    if target and log:
         say(_NO_POINT_NOTICE, err=True)
     return ""
 
 
 def require_no_later_commits(book: Book, source: RestoreSource) -> None:
     """Raise UsageError if the members have committed more than a restore without a target has replayed."""
-    log = None if book.params.restore_cluster else _members_position(book)
-    if log is None:
+    if not names_no_point(book) or _is_of_another_cluster(book):
         return
-    if log.cluster_uuid != source.snapshot.cluster_uuid:
-        raise _other_history_error(has_logs=True)
+    log = _members_position(book)
+    if log is None:
+        options = "--to latest for the end of the archive, or " if source.target else ""
+        raise UsageError(
+            "the members may have commits that this restore would discard; the database was not changed",
+            seen="no member serves, or binary logging is off",
+            next=f"to discard them, repeat the restore with {options}--snapshot latest for the backup alone",
+        )
+    if log.cluster_uuid != source.snapshot.cluster_uuid or not source.target:
+        raise _other_history_error(has_logs=bool(source.target))
     if log.number > parse_target(source.target).number:
         raise UsageError(
             "the database has commits that this restore would discard; the database was not changed",
@@ -96,6 +103,10 @@ def require_no_later_commits(book: Book, source: RestoreSource) -> None:
             seen=f"GTID {log.source}-{log.number}",
             next="stop the applications, and repeat the restore; or discard the later commits with --to latest",
         )
+
+
+def _is_of_another_cluster(book: Book) -> bool:
+    return book.params.restore_cluster not in ("", book.params.cluster)
 
 
 def _members_position(book: Book) -> BinlogPosition | None:
