@@ -729,6 +729,10 @@ class Params(BaseModel):
             self.with_backups and (self.backup_repository or self.backup_node_repository or self.backup_node_login)
         )
 
+    def restores_another_cluster(self) -> bool:
+        """Tell whether a restore uses the backups of a cluster other than this one."""
+        return self.restore_cluster not in ("", self.cluster)
+
     def managers(self) -> list[str]:
         """Return the nodes that are swarm managers: the first ``swarm_managers`` of ``nodes``."""
         return self.nodes[: self.swarm_managers]

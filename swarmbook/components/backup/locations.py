@@ -60,7 +60,7 @@ def list_locations(book: Book, owner: str, restore_to: str | None) -> Locations:
         WorldError: There is no repository.
     """
     params = book.params
-    on_nodes = {} if params.restore_cluster not in ("", params.cluster) else node_repositories(book)
+    on_nodes = {} if params.restores_another_cluster() else node_repositories(book)
     if params.restore_from:
         if params.restore_from not in (CONFIGURED, *on_nodes):
             choices = ", ".join([CONFIGURED, *on_nodes])

@@ -395,7 +395,8 @@ def _describe_folder(book: Book) -> list[str]:
     if not kept:
         return []
     thing = f"folder {folder} with the cluster's keys, certificates and secrets"
-    return ["; ".join([thing, *map(str, passwords_to_keep(book.cluster, book.params))])]
+    notes = "".join(f" ({password})" for password in passwords_to_keep(book.cluster, book.params))
+    return [thing + notes]
 
 
 class CancelMachines(Step[tuple[str, ...], None]):

@@ -33,6 +33,8 @@ def object_exists(book: Book) -> bool:
 def is_dropped(book: Book) -> bool:
     """Tell whether the object is restored as it last existed. A dropped database may have been created again."""
     params = book.params
+    if params.restores_another_cluster():
+        return False
     return params.restore_only == params.restore_into or not object_exists(book)
 
 

@@ -31,7 +31,7 @@ def collect_logs(book: Book) -> BinlogPosition | None:
     Returns:
         The members' position before that; None if they do not serve, or write no logs.
     """
-    if _is_of_another_cluster(book) or not (log := _members_position(book)):
+    if book.params.restores_another_cluster() or not (log := _members_position(book)):
         return None
     if node_repositories(book):
         request_rounds(book)
@@ -84,7 +84,7 @@ def settle_target(book: Book) -> str:
 
 def require_no_later_commits(book: Book, source: RestoreSource) -> None:
     """Raise UsageError if the members have committed more than a restore without a target has replayed."""
-    if not names_no_point(book) or _is_of_another_cluster(book):
+    if not names_no_point(book) or book.params.restores_another_cluster():
         return
     log = _members_position(book)
     if log is None:
@@ -103,10 +103,6 @@ def require_no_later_commits(book: Book, source: RestoreSource) -> None:
             seen=f"GTID {log.source}-{log.number}",
             next="stop the applications, and repeat the restore; or discard the later commits with --to latest",
         )
-
-
-def _is_of_another_cluster(book: Book) -> bool:
-    return book.params.restore_cluster not in ("", book.params.cluster)
 
 
 def _members_position(book: Book) -> BinlogPosition | None:
