@@ -1,4 +1,4 @@
-"""Measure what the safe defaults cost, against a cluster with several writers, no binary logs and manual sizing.
+"""Measure what the safe defaults cost, against a cluster with several writers, no binary logs and no backups.
 
 Usage: python -m benchmarks.defaults [--repeat 3]
 
@@ -16,9 +16,9 @@ from benchmarks.sizing import sysbench, write_client_files
 from swarmbook import open_book
 from tools.lab import Lab, columns, describe_machine, interrupt, new_lab
 
-_UNSAFE = {"with_endpoint": False, "mariadb_binlog_days": 0, "mariadb_sizing": "manual", "certificate_days": 365}
+_UNSAFE = {"with_endpoint": False, "mariadb_binlog_days": 0, "mariadb_sizing": "manual", "with_backups": False}
 _ROWS = 10_000
-_ROUNDS = 20
+_ROUNDS = 12
 #: The port and the sysbench workload of each measurement.
 _WORKLOADS = {
     "point reads, writer": (3307, "oltp_point_select"),
