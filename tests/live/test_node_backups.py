@@ -130,7 +130,7 @@ def test_a_damaged_copy_is_reported_and_another_can_be_used(lab):
 
 def test_a_replaced_node_gets_its_own_backup(lab):
     lab.ensure_built()
-    lab.book("replace", "n3", "--yes").expect(0, "n3's backups")
+    lab.book("replace", "n3", "--yes").expect(0, "n3: backups and archived binary logs")
     sql(lab, "CREATE TABLE last (id INT PRIMARY KEY); INSERT INTO last VALUES (6)")
     sql(lab, "DROP TABLE last")
     (reader, *_) = (row["node"] for row in reversed(lab.book("status", "--json").json) if "fenced" in row["galera"])

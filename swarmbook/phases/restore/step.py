@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from swarmbook.agent.paths import RESTORE_FOLDER
-from swarmbook.base.errors import OutOfOrder
+from swarmbook.base.errors import OutOfOrder, UsageError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step, look
-from swarmbook.components.backup.fetch import fetch, require_free_space
+from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space
 from swarmbook.components.backup.locations import list_locations
 from swarmbook.components.backup.relay_log import ReplayPosition
 from swarmbook.components.backup.replay import APPROXIMATE_WARNING, replay
@@ -215,7 +215,11 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 )
             services = [change.service for change in todo.take(Action.REMOVE_MEMBER)]
             if services and any(directory.data for directory in seen.directories.values()):
-                require_no_later_commits(book, source)
+                try:
+                    require_no_later_commits(book, source)
+                except UsageError:
+                    book.fleet[seen.restore_node].run(cleanup_command(_CONTAINER, f"{wanted.folder}/{RESTORE_FOLDER}"))
+                    raise
             _stop_members(book, services, list(seen.directories))
             # The schedulers then report the stopped members, so notebook 11 waits for a backup of the restored data.
             request_rounds(book)

@@ -64,7 +64,7 @@ def member_options(params, member):
     text = re.sub(r"(?m)^!include .*", included, settings.configuration("", size=2))
     server_sections = "".join(re.findall(r"(?ms)^\[mariadbd\]$(.*?)(?=^\[|\Z)", text))
     assignments = re.findall(r"(?m)^(\w+) ?= ?(.*)", server_sections)
-    return [f"{name}={value}" for name, value in assignments if not _CONTAINER_SETTINGS.fullmatch(name)]
+    return [f"{name}={value.strip('"')}" for name, value in assignments if not _CONTAINER_SETTINGS.fullmatch(name)]
 
 
 class Copies:
