@@ -100,6 +100,7 @@ EXCLUDED = {
     "restore_to",
     "restore_only",
     "restore_into",
+    "restore_from",
     "recovery_began",
     "backup_maintain",
     "with_backups",

@@ -104,7 +104,7 @@ def test_a_missing_service_and_a_drained_node_are_both_reported_and_repaired(clu
 def test_an_interrupted_change_of_settings_is_reported_and_repaired(cluster):
     def limits():
         query = "mariadb -Ne 'SELECT @@max_connections'"
-        script = "docker exec $(docker ps -qf name=^galera_) " + query
+        script = "docker exec $(docker ps -qf label=com.docker.stack.namespace=galera) " + query
         answers = [cluster.machine(node).try_sh(script) for node in NODES]
         return {output for code, output in answers if code == 0}
 

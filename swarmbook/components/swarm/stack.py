@@ -124,7 +124,8 @@ def forget_saved_files(cluster: Cluster) -> None:
 
 def typed_container(stack: str) -> str:
     """Return the shell expression with which a reader finds the stack's container on a node."""
-    return f"$(docker ps -qf name=^{stack}_)"
+    # A filter by name would also match the backup scheduler, whose stack's name starts with the database's.
+    return f"$(docker ps -qf label=com.docker.stack.namespace={stack})"
 
 
 def _essential_lines(document: Mapping[str, Any], select: ServiceFilter) -> str:

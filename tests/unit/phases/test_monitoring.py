@@ -62,7 +62,7 @@ def test_promtool_accepts_the_rules(tmp_path: Path) -> None:
 def test_alerts_fire_and_resolve_as_specified(file: Path, tmp_path: Path) -> None:
     # Some cases simulate several days, so skip the rule groups that the case does not need.
     tested = re.findall(r"alertname: (\w+)", file.read_text())
-    first, *others = yaml.safe_load(rules_yaml(Params(certificate_days=365)))["groups"]
+    first, *others = yaml.safe_load(rules_yaml(Params(certificate_days=365, with_backups=False)))["groups"]
     groups = [first, *(group for group in others if any(rule.get("alert") in tested for rule in group["rules"]))]
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
     shutil.copy(file, tmp_path)

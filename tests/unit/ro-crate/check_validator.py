@@ -40,7 +40,7 @@ def test_the_validator_accepts_a_run(
     cluster: Cluster, recorded: Recorded, environment: dict[str, str], tmp_path: Path, status: str
 ) -> None:
     folder = recorded(cluster, "2026-11-23T15-00-00Z", status=status, signing=SigningKey(cluster))
-    command = ["rocrate-validator", "--no-interactive", "validate", "-p", "process-run-crate"]
+    command = ["rocrate-validator", "--no-interactive", "validate", "-p", "process-run-crate-0.5"]
     options = ["--no-cache", "-l", "recommended", "-f", "json", "-o", str(tmp_path / "found.json"), str(folder)]
     done = subprocess.run([*command, *options], env=environment, capture_output=True, text=True, timeout=300)
     assert (tmp_path / "found.json").exists(), done.stdout + done.stderr

@@ -10,11 +10,11 @@ tests:
       - eval_time: 5m
         alertname: BackupFailing
         exp_alerts:
-          - exp_labels: {severity: ticket, task: backup, node: sw1}
+          - exp_labels: {severity: page, task: backup, node: sw1}
             exp_annotations:
               what: The scheduled task "backup" keeps failing.
               next: swarmbook ssh sw1 'docker logs --tail 20 $(docker ps -qf name=galera_backup_)'
-          - exp_labels: {severity: ticket, task: backup, node: sw2}
+          - exp_labels: {severity: page, task: backup, node: sw2}
             exp_annotations:
               what: The scheduled task "backup" keeps failing.
               next: swarmbook ssh sw2 'docker logs --tail 20 $(docker ps -qf name=galera_backup_)'

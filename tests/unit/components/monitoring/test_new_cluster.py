@@ -35,7 +35,7 @@ def after(samples, values):
 def new_cluster(*, endpoint=False, standby=False, backups=""):
     """Return the series of one node. Prometheus finds no target for 20 s, and its first scrapes fail."""
     series = {}
-    for metric in (*required_metrics(Params()), "mysql_global_status_wsrep_cluster_size"):
+    for metric in (*required_metrics(Params(with_backups=False)), "mysql_global_status_wsrep_cluster_size"):
         series[metric] = after(2, VALUES.get(metric.partition("{")[0], 0))
     for job in ("node", "member", "mysqld", "consul", "alertmanager"):
         series[f'up{{job="{job}"}}'] = f"_ 0 1x{SAMPLES}"
