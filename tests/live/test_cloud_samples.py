@@ -61,7 +61,7 @@ def assert_common_traits(lab, node):
 
 def build(lab):
     lab.book("run", "--yes").expect(0)
-    assert {"20", "24"} <= {chapter["number"] for chapter in lab.summary()["chapters"]}
+    assert {"11", "24"} <= {chapter["number"] for chapter in lab.summary()["chapters"]}
     checks = [check for _, check in read_record(lab.runs[-1]).checks]
     assert any(check.name == "package manager activity" for check in checks), "no guest held the package lock"
     assert_common_traits(lab, "sw1")

@@ -234,7 +234,7 @@ def load(lab: Lab, request: pytest.FixtureRequest) -> Iterator[Callable[[], Load
 
 def test_a_full_run_deploys_the_endpoint(lab: Lab) -> None:
     output = lab.ensure_built().output
-    assert "20 endpoint" in output
+    assert "Deploy HAProxy" in output and "Test the endpoint" in output
     assert "writer" in output, "the output must show how applications connect"
     found = lab.book("endpoint", "--json").expect(0).json
     assert found["writer"].pop("member") == f"galera-{writer(lab)}"

@@ -12,7 +12,7 @@ def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path)
     first_run = lab.runs[-1]
     for verb in ("plan", "run"):
         lab.swarmbook(verb, release.file()).refused(2, "with_endpoint: false", "mariadb_sizing: manual")
-    lab.swarmbook("status", release.file()).expect(0, "Every member accepts writes")
+    lab.swarmbook("status", release.file()).expect(1, "Every member accepts writes", "galera_backup_u1")
     ask(lab, "u1", "CREATE TABLE kept (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_2")
     images = {node: member_image(lab, node) for node in NODES}
     with written(lab, NODES, NODES, pause=0.25):
@@ -20,7 +20,7 @@ def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path)
     for node in NODES:
         assert member_image(lab, node) not in ("", images[node])
         assert ask(lab, node, "SELECT id FROM kept ORDER BY id") == [(1,), (2,)]
-    lab.params |= {"with_endpoint": True, "mariadb_binlog_days": 7, "mariadb_sizing": "auto"}
+    lab.params |= {"with_endpoint": True, "mariadb_binlog_days": 7, "mariadb_sizing": "auto", "with_backups": None}
     lab.book("run").expect(0)
     query = "SELECT @@read_only, @@log_bin, @@global.wsrep_sync_wait, @@global.auto_increment_increment"
     assert sorted(ask(lab, node, query)[0] for node in NODES) == [(0, 1, 1, 1), *[(1, 1, 1, 1)] * (len(NODES) - 1)]
