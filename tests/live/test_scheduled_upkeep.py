@@ -61,6 +61,10 @@ def test_a_full_repository_is_reported_and_loses_nothing(lab, outside):
         insert(lab)
         lab.book("backup").refused(3, "disk may be full", "no space left")
         until(lambda: "disk may be full" in lab.book("run", "--only", "11", wait_timeout=60).output, timeout=600)
+        until(lambda: "Scheduled backups are failing" in lab.book("status").output, pause=5, timeout=600)
+        unmet = lab.book("verify", "--production", "--quiet").output.partition("unmet: ")[2].split()
+        assert {"backup", "archive", "schedule"} <= {name.rstrip(",;") for name in unmet}
+        until(lambda: any("BackupFailing" in mail["Subject"] for mail in outside.mail.received), pause=2, timeout=600)
     finally:
         os.unlink(disk / "filler")
     lab.book("run", "--only", "11").expect(0)
