@@ -18,10 +18,10 @@ Environment: GALERA_CLUSTER, GALERA_MEMBER, CONSUL_ADDR, CONSUL_SERVICE_ADDRESS,
 from __future__ import annotations
 
 import contextlib
+import http.client
 import json
 import os
 import signal
-import socket
 import ssl
 import threading
 import time
@@ -101,7 +101,7 @@ class Consul:
     def __init__(self, address: str) -> None:
         host, _, port = address.rpartition(":")
         self._address = host.strip("[]"), int(port)
-        self._connection: socket.socket | None = None
+        self._connection: http.client.HTTPSConnection | None = None
 
     def put(self, path: str, body: Mapping[str, Any]) -> str:
         """Send a PUT request. Return an error message, or an empty string for HTTP 200."""
@@ -110,7 +110,7 @@ class Consul:
         for new_connection in (self._connection is None, True):
             try:
                 return self._exchange(path, data)
-            except (OSError, ValueError) as error:
+            except (OSError, ValueError, http.client.HTTPException) as error:
                 self.close()
                 if new_connection:
                     return f"no answer: {error}"
@@ -118,27 +118,15 @@ class Consul:
 
     def _exchange(self, path: str, data: bytes) -> str:
         if self._connection is None:
-            tcp = socket.create_connection(self._address, timeout=_TIMEOUT_S)
             context = ssl.create_default_context(cafile=str(_CA_FILE))
-            self._connection = context.wrap_socket(tcp, server_hostname=self._address[0])
+            self._connection = http.client.HTTPSConnection(*self._address, timeout=_TIMEOUT_S, context=context)
         token = _TOKEN_FILE.read_text("ascii").strip() if _TOKEN_FILE.exists() else ""
-        head = f"PUT {path} HTTP/1.1\r\nHost: {self._address[0]}\r\nX-Consul-Token: {token}\r\nContent-Length: {len(data)}\r\n\r\n"
-        self._connection.sendall(head.encode() + data)
-        with self._connection.makefile("rb") as response:
-            status = response.readline(1000).decode("latin-1").split(None, 2)
-            if len(status) < 2:
-                raise OSError("the connection was closed")
-            length = -1
-            while (line := response.readline(10_000)) not in (b"\r\n", b""):
-                name, _, value = line.partition(b":")
-                if name.lower() == b"content-length":
-                    length = int(value)
-            if length > _MAX_RESPONSE_BYTES:
-                raise ValueError(f"the response is too large: {length} bytes")
-            body = response.read(length if length >= 0 else 300)
-        if length < 0:
-            self.close()
-        return "" if status[1] == "200" else f"HTTP {status[1]} {body[:300].decode(errors='replace')}".strip()
+        self._connection.request("PUT", path, data, {"X-Consul-Token": token})
+        with self._connection.getresponse() as response:
+            body = response.read(_MAX_RESPONSE_BYTES + 1)
+        if len(body) > _MAX_RESPONSE_BYTES:
+            raise ValueError("the response is too large")
+        return "" if response.status == 200 else f"HTTP {response.status} {body[:300].decode(errors='replace')}".strip()
 
     def close(self) -> None:
         """Close the connection."""
@@ -253,11 +241,12 @@ def log(text: str) -> None:
 
 def _fetch_status(cluster: str) -> dict[str, Any]:
     """Return the status of the member's agent, or an empty dictionary if the response is missing or incomplete."""
-    with contextlib.suppress(OSError, ValueError), socket.create_connection(_AGENT_ADDRESS, timeout=1) as connection:
+    connection = http.client.HTTPConnection(*_AGENT_ADDRESS, timeout=1)
+    with contextlib.suppress(OSError, ValueError, http.client.HTTPException), contextlib.closing(connection):
         # The X-Galera-Cluster header requests a long poll: the agent delays its response while the status is unchanged.
-        connection.sendall(f"GET / HTTP/1.0\r\nX-Galera-Cluster: {cluster}\r\n\r\n".encode())
-        with connection.makefile("rb") as response:
-            report = json.loads(response.read().partition(b"\r\n\r\n")[2])
+        connection.request("GET", "/", headers={"X-Galera-Cluster": cluster})
+        with connection.getresponse() as response:
+            report = json.load(response)
         return report if isinstance(report, dict) else {}
     return {}
 

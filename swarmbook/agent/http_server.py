@@ -1,4 +1,8 @@
-"""The agent's minimal HTTP server for health checks."""
+"""The agent's minimal HTTP server for health checks.
+
+Every node's HAProxy polls every member several times per second. A request costs 0.09 ms of CPU time here, and 0.35 ms
+with http.server.ThreadingHTTPServer, which would also hold a thread for each delayed response.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import http.client
 import ipaddress
 import json
 import re
@@ -140,6 +141,7 @@ def resolve(name: str, subnet: str) -> list[str]:
 
 def fetch(addresses: Iterable[str], *, path: str = "/", timeout_s: float | None = None) -> dict[str, bytes]:
     """Query the agents at these addresses concurrently, and return the bytes received from each before the timeout."""
+    # http.client has no overall deadline, and would need a thread for each member.
     deadline = time.monotonic() + (timeout_s or TIMEOUT_S)
     answers = dict.fromkeys(addresses, b"")
     with contextlib.ExitStack() as stack:
@@ -172,13 +174,11 @@ def reports(addresses: Iterable[str]) -> list[Report]:
 
 def is_synced(address: str) -> bool:
     """Ask another member's agent whether it is Synced. Return False without an address or a response."""
-    return _http_status(address, "/reader") == b"200"
-
-
-def _http_status(address: str, path: str) -> bytes:
-    """Send a request to another member's agent, and return the status code; empty if there is no answer."""
-    if address:
-        with contextlib.suppress(OSError), socket.create_connection((address, PORT), timeout=0.3) as connection:
-            connection.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-            return connection.recv(64)[9:12]
-    return b""
+    if not address:
+        return False
+    connection = http.client.HTTPConnection(address, PORT, timeout=0.3)
+    with contextlib.suppress(OSError, http.client.HTTPException), contextlib.closing(connection):
+        connection.request("GET", "/reader")
+        with connection.getresponse() as response:
+            return response.status == 200
+    return False

@@ -1,4 +1,4 @@
-"""Read user-supplied files: detect the encoding, convert line endings, and enforce the size limits."""
+"""Read user-supplied files: decode them, convert line endings, and enforce the size limits."""
 
 import codecs
 from collections.abc import Sequence
@@ -54,28 +54,32 @@ def join_truncated(items: Sequence[object], separator: str = "\n") -> str:
     return separator.join([*shown, f"and {more:,} more"] if more else shown)
 
 
-def read_input(
-    path: Path, max_bytes: int = MAX_BYTES, *, errors: str = "replace", default_encoding: str = "utf-8-sig"
-) -> str:
-    """Read a text file in UTF-8, or in the encoding of its byte order mark, and convert its line endings.
+def decode_text(data: bytes, errors: str = "strict") -> str:
+    """Decode UTF-8, or the encoding that a byte order mark declares.
 
-    Args:
-        errors: As for :meth:`bytes.decode`. The default tolerates a comment in a legacy encoding.
-        default_encoding: The encoding of a file that has no byte order mark of UTF-16 or UTF-32.
+    Raises:
+        BadInput: The data has another encoding.
+    """
+    encoding = next((name for name, marks in _ENCODINGS.items() if data.startswith(marks)), "utf-8-sig")
+    try:
+        return data.decode(encoding, errors)
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        raise BadInput(line, "the file is not UTF-8", "save it as UTF-8") from None
+
+
+def read_input(path: Path, max_bytes: int = MAX_BYTES, *, errors: str = "strict") -> str:
+    """Read and decode a text file, and convert its line endings. ``errors`` is as for :meth:`bytes.decode`.
 
     Raises:
         OSError: The file cannot be read.
-        BadInput: The file is too large, or is not text.
+        BadInput: The file is too large, is not text, or has an unsupported encoding.
     """
     with path.open("rb") as stream:
         data = stream.read(max_bytes + 1)
     if len(data) > max_bytes:
         raise BadInput(0, f"the file is larger than {max_bytes >> 10:,} KiB", "check the path, or shorten the file")
-    encoding = next((name for name, marks in _ENCODINGS.items() if data.startswith(marks)), default_encoding)
-    try:
-        text = data.decode(encoding, errors)
-    except UnicodeDecodeError as error:
-        raise BadInput(data.count(b"\n", 0, error.start) + 1, "the file is not UTF-8", "save it as UTF-8") from None
+    text = decode_text(data, errors)
     if "\0" in text:
         raise BadInput(0, "the file is not text", "save it as UTF-8 text")
     return text.replace("\r\n", "\n").replace("\r", "\n")

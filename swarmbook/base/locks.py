@@ -1,45 +1,54 @@
-"""Lock a folder against other processes and threads on this computer, without creating a lock file."""
+"""Lock a file or a folder against other processes and threads."""
 
 import contextlib
-import fcntl
-import os
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from swarmbook.base.errors import LockHeld
+lazy import filelock
 
-_POLL_S = 0.01
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import LockHeld, WorldError
+
+#: The file that :func:`locked_folder` leaves in a folder.
+FOLDER_LOCK = ".lock"
 
 
 @contextlib.contextmanager
-def locked_folder(folder: Path, timeout_s: float = 120) -> Iterator[None]:
-    """Hold an exclusive lock on an existing folder.
+def locked_file(file: Path, timeout_s: float = 0, *, busy: LockHeld | None = None) -> Iterator[None]:
+    """Hold an exclusive lock on a file, which is created if necessary. The lock ends with the process.
 
     Raises:
-        LockHeld: The folder was still locked after the timeout.
+        LockHeld: The file was still locked after the timeout. ``busy`` replaces the default error.
+        WorldError: The file cannot be created or locked.
     """
-    deadline = time.monotonic() + timeout_s
-    handle = os.open(folder, os.O_RDONLY)
+    lock = filelock.FileLock(file, thread_local=False)
     try:
-        while not _try_lock(handle):
-            if time.monotonic() >= deadline:
-                raise LockHeld(
-                    "another run has locked this directory",
-                    where=str(folder),
-                    next="wait for that run to finish, and repeat the command",
-                )
-            time.sleep(_POLL_S)
+        lock.acquire(timeout=timeout_s, poll_interval=0.01)
+    except filelock.Timeout:
+        raise busy or LockHeld(
+            "another run has locked this directory",
+            where=str(file.parent),
+            next="wait for that run to finish, and repeat the command",
+        ) from None
+    except OSError as error:
+        raise cannot_lock(file, error) from None
+    try:
         yield
     finally:
-        os.close(handle)
+        lock.release()
 
 
-def _try_lock(handle: int) -> bool:
-    try:
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    except OSError:  # some network file systems cannot lock a folder, which must not prevent every run
-        return True
-    return True
+def locked_folder(folder: Path) -> contextlib.AbstractContextManager[None]:
+    """Hold an exclusive lock on a folder, after waiting up to two minutes for it."""
+    return locked_file(folder / FOLDER_LOCK, timeout_s=120)
+
+
+def cannot_lock(path: Path, error: OSError) -> WorldError:
+    """Return the error for a lock that the operating system refused."""
+    return WorldError(
+        "a lock cannot be taken",
+        code=Code.FILE_FAILED,
+        where=str(path),
+        seen=error.strerror or str(error),
+        next="check that you can write to this path, and that its file system supports locks",
+    )

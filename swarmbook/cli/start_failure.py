@@ -112,7 +112,7 @@ def _readable_settings(options: Mapping[str, Any]) -> Params:
     for file in filter(None, files):
         if not file.endswith(".ipynb"):
             with contextlib.suppress(OSError, BadInput):
-                values = read_flat_yaml(read_input(Path(file)))[0]
+                values = read_flat_yaml(read_input(Path(file), errors="replace"))[0]
     values |= parse_overrides(options.get("given", ()))[0]
     names = values.keys() & {"cluster", "on_failure", "wait_timeout"}
     return Params(**{name: values[name] for name in names if is_valid_built_in(name, values[name])})

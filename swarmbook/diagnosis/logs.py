@@ -1,19 +1,19 @@
 """Collect logs from all nodes. Read-only."""
 
 import concurrent.futures
-import re
 import secrets as _random
 import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
 from swarmbook.agent.log_masking import mask_logged_statements
 from swarmbook.base.codes import Code
+from swarmbook.base.durations import parse_duration
 from swarmbook.base.errors import SwarmbookError, UsageError
 from swarmbook.base.files import write_atomic
 from swarmbook.base.sanitize import sanitize_text
@@ -84,12 +84,11 @@ def parse_since(text: str, now: datetime | None = None) -> datetime:
     Raises:
         UsageError: The text is neither.
     """
-    if match := re.fullmatch(r"(\d{1,6})\s*([smhd])", text.strip()):
-        age = timedelta(seconds=int(match[1]) * {"s": 1, "m": 60, "h": 3600, "d": 86400}[match[2]])
-        return (now or datetime.now(UTC)) - age
     try:
+        if (age := parse_duration(text)) is not None:
+            return (now or datetime.now(UTC)) - age
         parsed = datetime.fromisoformat(text.strip())
-    except ValueError:
+    except ValueError, OverflowError:
         raise UsageError(
             f"--since {text} is not a valid time",
             wanted="an age (90s, 30m, 2h, 1d) or a time (2026-11-25T02:57:37Z)",

@@ -5,16 +5,16 @@ each board polled separately, the nodes would be queried constantly.
 """
 
 import contextlib
-import fcntl
 import hashlib
 import json
-import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from swarmbook.base.errors import LockHeld, WorldError
 from swarmbook.base.files import is_private, runtime_folder, write_atomic
+from swarmbook.base.locks import locked_file
 
 #: Seconds to wait for another board that is polling. Without a limit, a suspended process would block all boards.
 _LOCK_TIMEOUT_S = 60.0
@@ -94,20 +94,14 @@ class SharedPoll:
     @contextlib.contextmanager
     def _try_lock(self) -> Iterator[bool]:
         """Try to take the polling lock. If the lock file cannot be created, each board polls independently."""
-        try:
-            self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            if not is_private(self._file.parent):
-                raise PermissionError
-            lock = os.open(self._file.with_suffix(".lock"), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
-        except OSError:
-            yield True
-            return
-        try:
+        with contextlib.ExitStack() as stack:
+            may_poll = True
             try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except OSError:
-                yield False
-            else:
-                yield True
-        finally:
-            os.close(lock)
+                self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                if is_private(self._file.parent):
+                    stack.enter_context(locked_file(self._file.with_suffix(".lock")))
+            except LockHeld:
+                may_poll = False
+            except OSError, WorldError:
+                pass
+            yield may_poll

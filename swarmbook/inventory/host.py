@@ -40,7 +40,7 @@ class InventoryHost:
     """One host from an inventory file.
 
     Args:
-        line: The number of the line that lists the host.
+        line: The number of the line that lists the host; 0 if it is unknown.
         address: Its SSH address; empty if the file has none.
         port: The SSH port; empty for 22.
         key: The file of the private key.
@@ -81,7 +81,7 @@ def require_count_within_limit(count: int, line: int, what: str = "hosts", limit
 
 
 def split_lines(text: str) -> list[str]:
-    """Split a table or an INI file into lines.
+    """Split a table into lines.
 
     Raises:
         BadInput: There are too many lines, or a line is too long.

@@ -12,8 +12,8 @@ import yaml
 from swarmbook.base.errors import UsageError
 from swarmbook.base.external_errors import describe_error
 from swarmbook.base.inputs import BadInput, join_truncated, read_input
-from swarmbook.base.text import format_count, shell_quoted
-from swarmbook.inventory.ansible import read_ini, read_yaml
+from swarmbook.base.text import format_count
+from swarmbook.inventory.ansible import list_inventory, read_listing
 from swarmbook.inventory.host import MAX_NODES, HostSelection, InventoryHost, Problem, require_count_within_limit
 from swarmbook.inventory.nodes import mapping_entries, parse_document
 from swarmbook.inventory.table import read_table
@@ -49,7 +49,8 @@ def read_hosts(
     """
     try:
         text = read_input(path, _MAX_BYTES)
-        format, reading = _read_selection(path, text, format or _format_of(path, text), only)
+        format = format or _format_of(path, text)
+        reading = _read_selection(path, text, format, only, note)
     except OSError as error:
         raise UsageError(
             "the list of hosts cannot be read",
@@ -81,12 +82,6 @@ def read_hosts(
         note(f"ignored: {join_truncated(ignored, ', ')}")
     if renamed := [f"{host.name} as {suggest_node_name(host.name)}" for host in selected if not host.name.isascii()]:
         note(f"node names must be ASCII; imported {join_truncated(renamed, ', ')}")
-    for folder in ("group_vars", "host_vars"):
-        if format.startswith("ansible") and (path.parent / folder).is_dir():
-            note(
-                f"{path.parent / folder} was not read; to include its variables, import the output of: "
-                f"ansible-inventory -i {shell_quoted(path)} --list"
-            )
     return {**values, **({"ssh_config": str(path)} if format == "ssh" else {})}
 
 
@@ -104,24 +99,26 @@ def _format_of(path: Path, text: str) -> str:
     return "csv" if re.match(r"[^=#\[]*[,;|]|sep=", line) else "ansible-ini"
 
 
-def _read_selection(path: Path, text: str, format: str, only: str) -> tuple[str, HostSelection]:
-    """Return the format and the selected hosts. A JSON file contains either outputs or an Ansible inventory."""
+def _read_selection(path: Path, text: str, format: str, only: str, note: Callable[[str], object]) -> HostSelection:
+    """Return the selected hosts. A JSON file contains outputs, an Ansible inventory or Ansible's list of one."""
     if format == "ssh":
-        return format, _read_ssh(path.absolute(), only)
+        return _read_ssh(path.absolute(), only)
     if format == "csv":
-        return format, read_table(text, only)
+        return read_table(text, only)
     if format == "ansible-ini":
-        return format, read_ini(text, only)
+        return read_listing(list_inventory(path, text, "ini", note), only)
+    # Parsing enforces the size limits, and refuses a repeated top-level key, of which Ansible would keep the last.
     root = parse_document(text)
     top = mapping_entries(root, "the file")
+    if "_meta" in top:
+        return read_listing(text, only)
     if format == "outputs" and not any(
-        isinstance(node, yaml.MappingNode) and {"hosts", "hostvars", "children"} & mapping_entries(node, name).keys()
+        isinstance(node, yaml.MappingNode) and {"hosts", "children"} & mapping_entries(node, name).keys()
         for name, (_, node) in top.items()
         if name != "outputs"
     ):
-        return format, read_outputs(root, only)
-    # Unlike an inventory file, the output of `ansible-inventory --list` already includes group_vars and host_vars.
-    return "list" if "_meta" in top else "ansible-yaml", read_yaml(root, only)
+        return read_outputs(root, only)
+    return read_listing(list_inventory(path, text, "yaml", note), only)
 
 
 def _read_ssh(path: Path, only: str) -> HostSelection:
@@ -154,10 +151,11 @@ def _to_parameters(selected: Iterable[InventoryHost], problems: list[Problem], *
             continue
         name = suggest_node_name(host.name)
         if name in hosts:
+            first = f"on line {hosts[name].line}" if host.line else f"by {hosts[name].name}"
             problems.append(
                 Problem(
                     host.line,
-                    f"{host.name}: the name {name} is used twice (first on line {hosts[name].line})",
+                    f"{host.name}: the name {name} is used twice (first {first})",
                     "give each host a unique name",
                 )
             )

@@ -6,7 +6,7 @@ import math
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 from functools import cached_property
 
@@ -24,8 +24,8 @@ from swarmbook.model.gtids import gtids_ahead_of
 from swarmbook.model.snapshots import Snapshot, in_commit_order, retained_snapshots, select_snapshot
 
 _TIME = (
-    "([0-9]{4})-?([0-9]{2})-?([0-9]{2})[ T]([0-9]{2}):?([0-9]{2})(?::?([0-9]{2})(?:[.,][0-9]{1,9})?)?"
-    " ?(?:Z|UTC|([+-])([0-9]{2})(?::?([0-5][0-9]))?)?"
+    "[0-9]{4}-?[0-9]{2}-?[0-9]{2}[ T][0-9]{2}:?[0-9]{2}(?::?[0-9]{2}(?:[.,][0-9]{1,9})?)?"
+    " ?(?:Z|UTC|[+-][0-9]{2}(?::?[0-5][0-9])?)?"
 )
 _GTID = "(?:GTID )?([0-9]{1,10}-[0-9]{1,10})-([0-9]{1,19})(?:@([0-9a-f]{8}))?"
 #: The target that stands for the end of the archive.
@@ -73,6 +73,8 @@ def parse_target(text: str) -> RecoveryTarget:
     Example:
         >>> parse_target("7-7-812").number, str(parse_target("2026-11-28T15:03:07.25+01:00"))
         (812, '2026-11-28 14:03:07 UTC')
+        >>> str(parse_target("2026-11-28 15:03:07.25 +0100"))
+        '2026-11-28 14:03:07 UTC'
 
     Args:
         text: An ISO 8601 time, which is UTC unless it has an offset, a GTID, or ``latest``. Fractions of a second
@@ -86,15 +88,14 @@ def parse_target(text: str) -> RecoveryTarget:
     if re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text):  # do not parse a date, such as 2026-11-28, as a GTID
         raise ValueError("a date needs a time of day")
     if match := re.fullmatch(f"(?:{_TIME}, )?{_GTID}", text):
-        source, number, history = match.groups("")[-3:]
+        source, number, history = match.groups("")
         return RecoveryTarget(None, source, int(number), history)
-    if not (match := re.fullmatch(_TIME, text)):
+    if not re.fullmatch(_TIME, text):
         raise ValueError(f"neither a time nor a GTID: {text[:80]!r}")
-    *parts, sign, hours, minutes = match.groups("0")
-    year, month, day, hour, minute, second = map(int, parts)
-    zone = timezone(timedelta(hours=int(hours), minutes=int(minutes)) * (-1 if sign == "-" else 1))
+    # ISO 8601 has no space before the zone, and no "UTC".
+    parsed = datetime.fromisoformat(re.sub(" (?![0-9])|UTC", "", text))
     try:
-        return RecoveryTarget(datetime(year, month, day, hour, minute, second, tzinfo=zone).astimezone(UTC))
+        return RecoveryTarget(parsed.replace(microsecond=0, tzinfo=parsed.tzinfo or UTC).astimezone(UTC))
     except OverflowError:
         raise ValueError("the year is out of range") from None
 

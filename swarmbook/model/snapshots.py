@@ -11,7 +11,7 @@ import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 from typing import Any
 
@@ -23,7 +23,6 @@ BACKUP_TAG = "swarmbook-backup"
 #: not recognize completion markers and would delete them as incomplete.
 LEGACY_BACKUP_TAG = "swarmbook"
 _ID = re.compile(r"[0-9a-f]{64}")
-_TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6})\d*)?(?:Z|([+-])(\d\d):(\d\d))", re.ASCII)
 _POLICY_RULE = re.compile(r"([1-9][0-9]{0,3}) (last|hourly|daily|weekly|monthly|yearly)")
 #: For each rule of a policy, the strftime format that groups backups by period.
 _PERIOD_FORMATS = {
@@ -215,14 +214,10 @@ def _parse_snapshot(name: str, time: datetime, values: Mapping[str, str]) -> Sna
 
 def _parse_time(text: str) -> datetime:
     """Parse a restic timestamp, which has nanoseconds and its creator's UTC offset."""
-    match = _TIME.fullmatch(text)
-    if not match:
+    parsed = datetime.fromisoformat(text)
+    if parsed.tzinfo is None:
         raise ValueError(f"invalid time: {text[:80]!r}")
-    *parts, fraction, sign, hours, minutes = match.groups()
-    offset = timedelta(hours=int(hours or 0), minutes=int(minutes or 0)) * (-1 if sign == "-" else 1)
-    year, month, day, hour, minute, second = map(int, parts)
-    local = datetime(year, month, day, hour, minute, second, int((fraction or "0").ljust(6, "0")), timezone(offset))
-    return local.astimezone(UTC)
+    return parsed.astimezone(UTC)
 
 
 def in_commit_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:

@@ -1,13 +1,12 @@
 """Read the inputs of a batch from a table that a spreadsheet has exported."""
 
-import contextlib
-import csv
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from swarmbook.base.csv_rows import Header, data_rows, header_candidates
 from swarmbook.base.inputs import BadInput, Problem, read_input
 from swarmbook.base.text import format_count
 from swarmbook.model.notebooks import UserNotebook
@@ -17,7 +16,6 @@ from swarmbook.params.papermill_values import MAX_BYTES, unreadable_values
 from swarmbook.params.user_notebooks import uses_parameter
 
 TABLE_SUFFIXES = (".csv", ".tsv", ".txt")
-_MAX_HEADER_LINE = 50
 _MAX_ROWS = 10_000
 #: The label of a row of totals. A lowercase "sum" is more likely the name of a function.
 _TOTAL_LABEL = re.compile(
@@ -34,12 +32,9 @@ class InputTable:
 
 
 @dataclass(frozen=True)
-class _Header:
+class _Header(Header):
     """The header row. ``names`` holds each column's parameter, or an empty string if it has none."""
 
-    line: int
-    delimiter: str
-    titles: list[str]
     names: list[str]
 
 
@@ -51,15 +46,10 @@ def read_input_table(path: Path, notebook: UserNotebook, given: Collection[str] 
     """
     table = InputTable()
     try:
-        try:
-            text = read_input(path, MAX_BYTES, errors="strict")
-        except BadInput:
-            text = read_input(path, MAX_BYTES, errors="strict", default_encoding="cp1252")
-            table.warnings.append(f"warning: {path} is not UTF-8, and was read as Windows-1252; check its accents")
-        lines = text.split("\n")
+        lines = read_input(path, MAX_BYTES).split("\n")
         header = _find_header(lines, notebook)
         _refuse_misspelt_columns(header, notebook.parameters.keys() - {*header.names, *given})
-        for line, cells in _data_rows(lines, header):
+        for line, cells in data_rows(lines, header):
             table.rows[line] = _row_values(line, cells, header, notebook)
             if len(table.rows) > _MAX_ROWS:
                 raise BadInput(line, f"the table has more than {_MAX_ROWS:,} rows", "split the file")
@@ -77,18 +67,11 @@ def read_input_table(path: Path, notebook: UserNotebook, given: Collection[str] 
 
 def _find_header(lines: list[str], notebook: UserNotebook) -> _Header:
     """Find the first row that names the most parameters. It may follow a caption."""
-    # Excel reads a first line such as "sep=;" as a declaration of the delimiter.
-    declared = re.match('"?sep=(.)', lines[0], re.IGNORECASE)
     candidates = []
-    for number, line in enumerate(lines[:_MAX_HEADER_LINE], 1):
-        for delimiter in declared[1] if declared else ",;\t|":
-            with contextlib.suppress(csv.Error, ValueError):
-                titles = [
-                    title.strip() for title in next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))
-                ]
-                names = [_parameter_name(title, notebook) for title in titles]
-                if any(names):
-                    candidates.append(_Header(number, delimiter, titles, names))
+    for row in header_candidates(lines):
+        names = [_parameter_name(title, notebook) for title in row.titles]
+        if any(names):
+            candidates.append(_Header(row.line, row.delimiter, row.titles, names))
     if not candidates:
         fix = f"add a header row such as {','.join(notebook.parameters) or 'NAME,NAME'}"
         raise BadInput(1, f"no column is named after a parameter of {notebook.path.name}", fix)
@@ -115,21 +98,6 @@ def _parameter_name(title: str, notebook: UserNotebook) -> str:
             return name
     # Without a parameters cell, any name in the code may be a parameter.
     return title if not notebook.parameters and title.isidentifier() and uses_parameter(notebook, title) else ""
-
-
-def _data_rows(lines: list[str], header: _Header) -> Iterator[tuple[int, list[str]]]:
-    """Yield each row with the number of its first line. An unclosed quote is an error."""
-    remaining = (f"{line.rstrip(' ')}\n" for line in lines[header.line :])
-    rows = csv.reader(remaining, delimiter=header.delimiter, skipinitialspace=True, strict=True)
-    line = header.line + 1
-    try:
-        for row in rows:
-            cells = [cell.strip() for cell in row]
-            if any(cells) and cells != header.titles:
-                yield line, cells
-            line = header.line + rows.line_num + 1
-    except csv.Error as error:
-        raise BadInput(line, f"the row is malformed: {error}", "check the quotes in this row") from None
 
 
 def _row_values(line: int, cells: list[str], header: _Header, notebook: UserNotebook) -> dict[str, Any]:

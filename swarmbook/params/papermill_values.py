@@ -43,7 +43,7 @@ def read_value_file(path: Path) -> dict[str, Any]:
         ParameterError: The file cannot be read, or is not a mapping from names to values.
     """
     try:
-        text = read_input(path, MAX_BYTES, errors="strict")
+        text = read_input(path, MAX_BYTES)
     except OSError as error:
         raise unreadable_values(path, Problem(0, str(error.strerror), "check the path")) from None
     except BadInput as error:

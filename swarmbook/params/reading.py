@@ -210,7 +210,7 @@ def _read_file(path: Path, max_bytes: int) -> str:
             code=Code.PARAMETERS_NOT_READ,
         )
     try:
-        return read_input(path, max_bytes, errors="strict")
+        return read_input(path, max_bytes)
     except OSError as error:
         raise ParameterError(
             f"the parameter file cannot be read: {error.strerror}",

@@ -5,19 +5,18 @@ In releases up to 0.4.0, the line has no time, and an approval without limits ha
 """
 
 import json
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 
+from swarmbook.base.durations import parse_duration
 from swarmbook.base.errors import UsageError
 from swarmbook.record.signing import BadSignature, SignatureInfo, verify_text
 
 #: The SSH signature namespace of approvals. It differs from the namespace of records and plans, so that the author's
 #: signature on a plan cannot be reused as an approval.
 APPROVAL_NAMESPACE = "swarmbook-approval"
-_SECONDS_PER_UNIT = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 @dataclass(frozen=True)
@@ -118,12 +117,12 @@ def parse_expiry(text: str, now: datetime) -> datetime:
     """
     advice = "give a duration such as 30m, 8h or 2d, or a future UTC time as YYYY-MM-DD or YYYY-MM-DDTHH:MM"
     try:
-        if duration := re.fullmatch(r"(\d+)([smhd])", text):
-            expires = now + timedelta(seconds=int(duration[1]) * _SECONDS_PER_UNIT[duration[2]])
+        if (duration := parse_duration(text)) is not None:
+            expires = now + duration
         elif ":" in text:
             expires = datetime.fromisoformat(text)
         else:
-            expires = datetime.strptime(f"{text} 23:59:59Z", "%Y-%m-%d %H:%M:%S%z")
+            expires = datetime.fromisoformat(f"{text}T23:59:59")
         expires = expires.replace(tzinfo=expires.tzinfo or UTC, microsecond=0).astimezone(UTC)
     except ValueError, OverflowError:
         raise UsageError("the expiry is invalid", seen=text, next=advice) from None

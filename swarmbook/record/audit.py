@@ -4,7 +4,7 @@ import contextlib
 import json
 import re
 from dataclasses import asdict, dataclass, replace
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -432,7 +432,7 @@ def _identify_signer(
     cluster = policy.cluster or manifest_data["cluster"]
     trusted = {} if policy.trusted_keys is None else policy.trusted_keys
     try:
-        when = datetime.strptime((chain.end or {})["time"], "%Y-%m-%dT%H:%M:%S.%fZ").replace(tzinfo=UTC)
+        when = datetime.fromisoformat((chain.end or {})["time"])
         # _check_signature has verified that this key signed the manifest.
         verdict = trusted.get((cluster, manifest_data["signer"])) or verify(
             raw, signature=folder / manifest.SIGNATURE, signers=policy.signers, when=when, cluster=cluster

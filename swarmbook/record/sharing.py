@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from swarmbook.base.files import write_atomic
-from swarmbook.base.locks import locked_folder
+from swarmbook.base.locks import FOLDER_LOCK, cannot_lock, locked_folder
 from swarmbook.record.runs import create_run_folder
 
 _GIT_FILES = {
@@ -19,7 +19,8 @@ _GIT_FILES = {
 /index.html merge=union
 /*/index.html merge=union
 """,
-    ".gitignore": """\
+    ".gitignore": f"""\
+{FOLDER_LOCK}
 # Every run writes the index pages again.
 /index.html
 /*/index.html
@@ -53,20 +54,30 @@ def starting_run(parent: Path) -> Iterator[Callable[[], None]]:
 
 
 class RunningMark:
-    """Marks a run as running until :meth:`release` is called or the process ends."""
+    """Marks a run as running until :meth:`release` is called or the process ends.
+
+    The mark is a lock on the folder itself, because a lock file would become a part of the record.
+
+    Raises:
+        WorldError: The folder cannot be locked.
+    """
 
     def __init__(self, folder: Path) -> None:
         descriptors = contextlib.ExitStack()
         self.release = weakref.finalize(self, descriptors.close)
-        with contextlib.suppress(OSError):  # some network file systems cannot lock a directory
+        try:
             descriptor = os.open(folder, os.O_RDONLY)
             descriptors.callback(os.close, descriptor)
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            fcntl.flock(descriptor, fcntl.LOCK_EX)  # waits only for is_running
+        except FileNotFoundError:
+            pass  # the ledger reports that the folder is gone
+        except OSError as error:
+            raise cannot_lock(folder, error) from None
 
 
 def is_running(folder: Path) -> bool:
     """Tell whether a process on this computer is still writing a run's record."""
-    with contextlib.suppress(OSError):
+    with contextlib.suppress(OSError):  # no run can have marked a folder that cannot be locked
         descriptor = os.open(folder, os.O_RDONLY)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)

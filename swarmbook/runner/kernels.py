@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import fcntl
 import logging
 import os
 import platform
@@ -23,6 +22,7 @@ from jupyter_client.manager import AsyncKernelManager
 
 from swarmbook.base import probe_cache
 from swarmbook.base.errors import WorldError
+from swarmbook.base.locks import locked_file
 from swarmbook.runner.fork_provisioner import ForkProvisioner
 from swarmbook.runner.forks import ForkServer, fork_server, has_prestarted_server
 
@@ -275,7 +275,7 @@ class KernelPool:
         self._folder: Path | None = None
         self._forks = forks
         self._owns_forks = forks is None
-        self._lock = -1
+        self._folder_lock = contextlib.ExitStack()
         self._count = 0
         self._next: tuple[str, asyncio.Task[Kernel]] | None = None
         self._alive: set[Kernel] = set()
@@ -347,11 +347,10 @@ class KernelPool:
             for base in dict.fromkeys((tempfile.gettempdir(), "/tmp", "/var/tmp", "/dev/shm")):  # noqa: S108
                 if len(os.fsencode(base)) + len(_FOLDER_PREFIX) + 8 + 5 > _MAX_FOLDER_LENGTH:
                     continue
-                with contextlib.suppress(OSError):
+                with contextlib.suppress(OSError, WorldError):
                     _remove_stale_folders(Path(base))
                     self._folder = Path(tempfile.mkdtemp(prefix=_FOLDER_PREFIX, dir=base))
-                    self._lock = os.open(self._folder / "lock", os.O_CREAT | os.O_RDWR, 0o600)
-                    fcntl.flock(self._lock, fcntl.LOCK_EX)
+                    self._folder_lock.enter_context(locked_file(self._folder / "lock"))
                     return self._folder
             raise WorldError(
                 "no temporary folder for the kernels' sockets",
@@ -384,7 +383,7 @@ class KernelPool:
             if self._forks is not None and self._owns_forks:
                 self._forks.close()
             if self._folder is not None:
-                os.close(self._lock)
+                self._folder_lock.close()
                 shutil.rmtree(self._folder, ignore_errors=True)
 
     def __enter__(self) -> KernelPool:
@@ -397,12 +396,8 @@ class KernelPool:
 def _remove_stale_folders(base: Path) -> None:
     """Remove the socket folders of killed runners. A folder is stale if it is unlocked and more than a minute old."""
     for folder in base.glob(_FOLDER_PREFIX + "*"):
-        with contextlib.suppress(OSError):
-            if folder.is_symlink() or time.time() - folder.stat().st_mtime < 60:
+        with contextlib.suppress(OSError, WorldError):
+            if folder.is_symlink() or time.time() - folder.stat().st_mtime < 60 or not (folder / "lock").exists():
                 continue
-            lock = os.open(folder / "lock", os.O_RDWR | os.O_NOFOLLOW)
-            try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            with locked_file(folder / "lock"):
                 shutil.rmtree(folder, ignore_errors=True)
-            finally:
-                os.close(lock)

@@ -109,7 +109,7 @@ def _read_option_file(file: Path, params: Params) -> list[str]:
         "the file of server settings cannot be read", next="correct mariadb_settings in the parameters"
     ):
         try:
-            text = read_input(file)
+            text = read_input(file, errors="replace")  # the server accepts any bytes in a comment
         except BadInput as error:
             raise _settings_error(str(file), [str(error)]) from None
     options = []

@@ -355,7 +355,7 @@ def _describe_transfer(log: Sequence[str]) -> str:
     if end is None:
         return ""
     start = log[supervisor_lines[0]]
-    started, synced = (datetime.fromisoformat(line[:26] + "+00:00") for line in (start, end))
+    started, synced = (datetime.fromisoformat(line.partition(" ")[0]) for line in (start, end))
     # The server logs "SST received" for both SST and IST, so use the transfer script's message.
     method = "its existing data"
     for marker, name in (

@@ -82,9 +82,7 @@ def parse_state_changes(output: str) -> list[StateChange]:
     for line in output.splitlines():
         timestamp, _, galera_state = line.partition(" ")
         if galera_state in _STATE_NAMES:
-            changes.append(
-                (datetime.fromisoformat(timestamp[:26].rstrip("Z") + "+00:00").timestamp(), _STATE_NAMES[galera_state])
-            )
+            changes.append((datetime.fromisoformat(timestamp).timestamp(), _STATE_NAMES[galera_state]))
     return changes
 
 

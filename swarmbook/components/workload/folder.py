@@ -1,14 +1,13 @@
 """The local folder for a workload's journals and figures."""
 
 import contextlib
-import fcntl
 import json
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from swarmbook.base.errors import LockHeld, OutOfOrder
 from swarmbook.base.files import write_atomic
+from swarmbook.base.locks import locked_file
 from swarmbook.model.rundir import home
 from swarmbook.record.runs import create_run_folder
 
@@ -66,19 +65,13 @@ def load_figures(folder: Path) -> dict[str, Any]:
     return figures
 
 
-@contextlib.contextmanager
-def workload_lock(cluster: str) -> Iterator[None]:
+def workload_lock(cluster: str) -> contextlib.AbstractContextManager[None]:
     """Allow one workload per cluster from this computer, or raise LockHeld. The lock ends with the process."""
     folder = _cluster_folder(cluster)
-    folder.mkdir(parents=True, exist_ok=True)
-    with (folder / "lock").open("a") as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
-            raise LockHeld(
-                f"the sample application is already running on cluster {cluster}, and a second instance would use the same tables",
-                where=str(folder),
-                wanted="one instance at a time",
-                next="stop the other instance with Ctrl-C, or wait for it to finish; then: swarmbook use PARAMS",
-            ) from None
-        yield
+    busy = LockHeld(
+        f"the sample application is already running on cluster {cluster}, and a second instance would use the same tables",
+        where=str(folder),
+        wanted="one instance at a time",
+        next="stop the other instance with Ctrl-C, or wait for it to finish; then: swarmbook use PARAMS",
+    )
+    return locked_file(folder / "lock", busy=busy)

@@ -24,9 +24,8 @@ RUN set -eu; \
     useradd --system --uid 999 --gid mysql --home-dir /var/lib/galera --no-create-home --shell /usr/sbin/nologin mysql; \
     apt-get update -q; \
     apt-get install -q -y --no-install-recommends \
-        mariadb-server-core mariadb-client-core mariadb-backup galera-4 socat curl iproute2 openssl procps e2fsprogs xz-utils zstd bzip2 python3-minimal; \
-    # From Debian 13 on, python3-minimal contains every module that the agent imports.
-    python3 -c 'import dataclasses, json' 2> /dev/null || apt-get install -q -y --no-install-recommends libpython3-stdlib; \
+        mariadb-server-core mariadb-client-core mariadb-backup galera-4 socat curl iproute2 openssl procps e2fsprogs xz-utils zstd bzip2 \
+        python3-minimal libpython3-stdlib; \
     version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
     mkdir /tmp/build; \
     cd /tmp/build; \
@@ -109,7 +108,6 @@ RUN set -eu; \
     chmod 0755 /usr/local/bin/galera-command; \
     for name in entrypoint agent announcer certificates health script status; do ln -s galera-command "/usr/local/bin/galera-$name"; done; \
     python3 -m compileall -q --invalidation-mode unchecked-hash /usr/local/lib/swarmbook; \
-    # The image has only part of the standard library.
     cd /usr/local/lib/swarmbook; \
     python3 -Bs -c 'from swarmbook.agent import agent, commands, consul, supervisor'
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from swarmbook.agent.system_databases import is_user_database
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
+from swarmbook.base.inputs import BadInput, decode_text
 from swarmbook.base.sql_text import without_row_values
 from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import named_definitions
@@ -193,10 +194,12 @@ def _statements(book: Book, skipped: Skipped) -> list[Statement]:
             raise refusal_error(
                 params.alter_file, "the file exceeds 1 MiB", "to load a dump: swarmbook migrate PARAMS --dump FILE"
             )
-        text = data.decode("utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig")
-        script = with_original_line_ends(text.encode())
+        script = with_original_line_ends(decode_text(data).encode())
         return list(up_section(split([script], needs_last_delimiter=False), skipped))
-    except (OSError, UnicodeError) as error:
+    except BadInput as error:
+        problem = error.problem
+        raise refusal_error(f"{params.alter_file}, line {problem.line}", problem.what, problem.fix) from None
+    except OSError as error:
         raise refusal_error(params.alter_file, str(error), "name a readable file in UTF-8") from None
     except UnterminatedStatement:
         raise refusal_error(params.alter_file or "alter_sql", "a quote or a comment is not closed") from None

@@ -135,8 +135,8 @@ class ParamsForm:
         entered = self.values()
         edited = {name: value for name, value in entered.items() if value != self._saved[name]}
         try:
-            text = read_input(self.path) if self.path.exists() else ""
             in_file = load_params(self.path).model_dump(exclude_unset=True) if self.path.exists() else {}
+            text = read_input(self.path) if self.path.exists() else ""
         except SwarmbookError as error:
             self.status.value = f"✘ not saved: {escape(str(error))}"
             return

@@ -1,5 +1,6 @@
 """The checks that a member registers with Consul, and its connection to Consul."""
 
+import http.client
 import http.server
 import json
 import socket
@@ -180,7 +181,7 @@ def test_requests_reuse_one_connection_and_reconnect_when_it_closes(agent: http.
     assert consul.put("/a", {"Status": "passing"}) == consul.put("/b", {}) == ""
     assert consul.put("/wrong", {}) == "HTTP 403 forbidden"
     assert consul._connection is not None
-    consul._connection.close()  # simulate Consul closing the connection
+    consul._connection.sock.close()  # simulate Consul closing the connection
     assert consul.put("/c", {}) == ""
     consul.close()
     ports, paths, tokens, bodies = zip(*Agent.requests, strict=True)
@@ -201,7 +202,8 @@ def test_an_oversized_response_is_rejected() -> None:
     ours, theirs = socket.socketpair()
     with ours, theirs:
         consul = Consul("127.0.0.1:1")
-        consul._connection = ours  # type: ignore[assignment]
-        theirs.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n")
-        with pytest.raises(ValueError, match="99999999999 bytes"):
+        consul._connection = http.client.HTTPSConnection("127.0.0.1", 1)
+        consul._connection.sock = ours
+        theirs.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n" + b"x" * 70_000)
+        with pytest.raises(ValueError, match="too large"):
             consul._exchange("/", b"")

@@ -32,13 +32,9 @@ OVERSIZED = {
     "a long number": ("params.yaml", f"wait_timeout: 0x{'f' * 9000}", "line 1: wait_timeout"),
     "aliases in an inventory": ("i.yaml", f"db:\n{ALIASES}", "more than 250,000 values"),
     "nested JSON": ("o.json", '{"a":' * 5000, "nested more than 100 levels"),
-    "nested groups": ("i.ini", "".join(f"[g{n}:children]\ng{n + 1}\n" for n in range(2000)), "more than 100 levels"),
     "rows": ("t.csv", "name,ip\n" + "a1,10.0.0.1\n" * 100_000, "line 10002: "),
     "empty rows": ("t.csv", "name,ip" + "\n" * 200_000, "more than 200,000 lines"),
     "hosts in YAML": ("i.yaml", "db:\n  hosts:\n" + "".join(f"    a{n}:\n" for n in range(20_000)), "line 10003: more than 10,000 entries"),
-    "ranges": ("i.ini", "a[0:999][0:999][0:999]\n", "10,000 hosts"),
-    "memberships": ("i.ini", "a[1:9000]\n" * 20, "more than 100,000 group memberships"),
-    "a long host line": ("i.ini", f"a1 x='{'x' * 20_000}'\n", "10,000 characters"),
     "SSH hosts": ("config", "".join(f"Host a{n}\n" for n in range(10_001)), "more than 10,000 hosts"),
     "SSH includes": ("config", "Include /dev/null\n" * 1001, "exceed 1,000 files"),
     "doubling variables": ("swarm.conf", "a=xx\n" + "a=$a$a\n" * 60, "line 12: a value is longer than 4,096"),
@@ -55,7 +51,12 @@ def read(file: Path) -> object:
     return _convert_walkthrough(file.parent, file) if file.name == "swarm.conf" else read_hosts(file)
 
 
-@pytest.mark.parametrize("name", SAMPLES)
+RUNS_ANSIBLE = [pytest.mark.slow, pytest.mark.needs("ansible-inventory")]
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=RUNS_ANSIBLE if name in ("i.ini", "i.yaml") else ()) for name in SAMPLES]
+)
 @pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-32", "\r")])
 def test_supported_encodings_and_line_endings_are_read(tmp_path: Path, name: str, encoding: str, newline: str) -> None:
     file = tmp_path / name

@@ -87,10 +87,11 @@ def test_an_invisible_character_is_named_with_its_line(text, line, character):
     assert mistake.line == line and character in mistake.what
 
 
-def test_a_comment_in_a_group_variable_is_reported_on_its_own_line():
+@pytest.mark.needs("ansible-inventory")
+def test_a_comment_in_a_group_variable_is_refused():
     with pytest.raises(SwarmbookError) as caught:
         read_hosts(file("hosts.ini", "[db]\ndb1\ndb2\n[db:vars]\nansible_user=deploy  # checked\n"))
-    assert re.findall(r"line (\d+)", caught.value.seen) == ["5"]
+    assert "the comment as a part of the value of ansible_user" in caught.value.seen
 
 
 @pytest.mark.parametrize("form", ["NFC", "NFD"])

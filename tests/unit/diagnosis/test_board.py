@@ -180,7 +180,7 @@ def test_boards_of_one_cluster_share_one_poll(tmp_path: Path) -> None:
         assert ours and other.take(poll) is None, "another board is polling"
     assert one.take(poll) == page and other.take(poll) == page and len(polls) == 1
     assert stranger.take(poll) == page and len(polls) == 2
-    assert {oct(path.stat().st_mode & 0o777) for path in tmp_path.iterdir()} == {"0o600"}
+    assert {oct(path.stat().st_mode & 0o777) for path in tmp_path.iterdir() if path.suffix != ".lock"} == {"0o600"}
 
 
 def test_a_stalled_board_does_not_block_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,8 +1,6 @@
 """Each inventory format yields the same hosts as its native tool, and settings that are not imported are reported."""
 
 import json
-import os
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -13,6 +11,7 @@ from swarmbook.cli import main
 from swarmbook.inventory import read_hosts
 from swarmbook.testing.errors import raises
 
+RUNS_ANSIBLE = [pytest.mark.slow, pytest.mark.needs("ansible-inventory")]
 LOGINS = ["a1=ops@192.0.2.1:2200", "a2=ops@192.0.2.2:2200"]
 #: Each case has a file name, the file's text, the value of --only, and the expected hosts.
 ANSIBLE = {
@@ -36,10 +35,11 @@ ANSIBLE = {
 }  # fmt: skip
 ROWS = "a1,192.0.2.1,ops,2200\na2,192.0.2.2,ops,2200\n"
 TABLE = f"Name,IP Address,Username,SSH-Port\n{ROWS}"
+LOGIN = {"ansible_user": "ops", "ansible_port": 2200}
 LISTED = {
-    "_meta": {"hostvars": {f"a{n}": {"ansible_host": {"__ansible_unsafe": f"192.0.2.{n}"}} for n in (1, 2)}},
+    "_meta": {"hostvars": {f"a{n}": {"ansible_host": {"__ansible_unsafe": f"192.0.2.{n}"}, **LOGIN} for n in (1, 2)}},
     "all": {"children": ["ungrouped", "db"]},
-    "db": {"hosts": ["a1", "a2"], "vars": {"ansible_user": "ops", "ansible_port": 2200}},
+    "db": {"hosts": ["a1", "a2"]},
 }
 OTHERS = {
     "column titles": ("t.csv", TABLE, "", LOGINS),
@@ -52,52 +52,70 @@ OTHERS = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("case", ANSIBLE | OTHERS)
+@pytest.mark.parametrize("case", [*(pytest.param(case, marks=RUNS_ANSIBLE) for case in ANSIBLE), *OTHERS])
 def test_each_format_gives_the_expected_hosts(tmp_path: Path, case: str) -> None:
     name, text, only, expected = (ANSIBLE | OTHERS)[case]
     (tmp_path / name).write_text(text)
     assert read_hosts(tmp_path / name, only=only)["hosts"] == expected
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("case", ANSIBLE)
-def test_ansible_and_swarmbook_read_the_same_hosts_from_an_inventory(tmp_path: Path, case: str) -> None:
-    name, text, only, expected = ANSIBLE[case]
-    (tmp_path / name).write_text(text)
-    done = subprocess.run(
-        ["ansible-inventory", "-i", name, "--list"],
-        cwd=tmp_path,
-        env={**os.environ, "HOME": str(tmp_path), "LC_ALL": "C.UTF-8", "ANSIBLE_INVENTORY_UNPARSED_FAILED": "1"},
-        input="",
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    (tmp_path / "list.json").write_text(done.stdout)
-    assert sorted(read_hosts(tmp_path / "list.json", only=only)["hosts"]) == sorted(expected)
+@pytest.mark.slow
+@pytest.mark.needs("ansible-inventory")
+def test_group_vars_and_host_vars_are_applied(tmp_path: Path) -> None:
+    files = {
+        "hosts": "[db]\na1\na2\n[db:vars]\nansible_user=overridden\n",
+        "group_vars/db.yml": "ansible_user: ops\nansible_port: 2200\n",
+        "host_vars/a1.yml": "ansible_host: 192.0.2.1\n",
+        "host_vars/a2/main.yml": "ansible_host: 192.0.2.2\n",
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    assert read_hosts(tmp_path / "hosts")["hosts"] == LOGINS
+
+
+def test_an_inventory_needs_ansible_but_its_saved_list_does_not(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    (tmp_path / "i.ini").write_text("a1\n")
+    with raises(Code.USAGE, "install ansible-core"):
+        read_hosts(tmp_path / "i.ini")
+    (tmp_path / "l.json").write_text(json.dumps(LISTED))
+    assert read_hosts(tmp_path / "l.json")["hosts"] == LOGINS
+
+
+def test_a_list_whose_group_variables_are_not_applied_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "l.json").write_text(json.dumps({**LISTED, "db": {"hosts": ["a1"], "vars": LOGIN}}))
+    with raises(Code.USAGE, "without --export"):
+        read_hosts(tmp_path / "l.json")
 
 
 @pytest.mark.parametrize(
     ("name", "text", "note"),
     [
         ("t.csv", "name,ip,Rack\na1,10.0.0.1,hidden\n", "ignored: column Rack"),
-        ("i.ini", "a1 ansible_password=hidden\n", "ignored: variable ansible_password"),
-        ("i.ini", "a1 ansible_ssh_extra_args='-J j1 -l hidden'\n", "ignored: options in ansible_ssh_extra_args"),
+        pytest.param("i.ini", "a1 ansible_password=hidden\n", "ignored: variable ansible_password", marks=RUNS_ANSIBLE),
+        pytest.param(
+            "i.ini",
+            "a1 ansible_ssh_extra_args='-J j1 -l hidden'\n",
+            "ignored: options in ansible_ssh_extra_args",
+            marks=RUNS_ANSIBLE,
+        ),
         ("o.json", '{"o": {"value": {"a1": {"ip": "10.0.0.1", "key": "hidden"}}}}', "ignored: key key"),
         ("config", "Host=a1\n  Username hidden\n", "ignored: Username"),
-        ("i.ini", "a1\n", "ansible-inventory -i"),
     ],
 )
 def test_skipped_settings_are_reported_without_their_values(tmp_path: Path, name: str, text: str, note: str) -> None:
-    (tmp_path / "group_vars").mkdir()
     (tmp_path / name).write_text(text)
     done = CliRunner().invoke(main, ["hosts", "--from", str(tmp_path / name)])
     assert done.exit_code == 0 and note in done.output and "hidden" not in done.output
 
 
 def test_a_few_hosts_can_be_selected_from_a_large_inventory(tmp_path: Path) -> None:
-    file = tmp_path / "i.ini"
-    file.write_text("[web]\nw[1:9997]\n[db]\na[1:3]\n")
+    file = tmp_path / "l.json"
+    groups = {"web": {"hosts": [f"w{n}" for n in range(9997)]}, "db": {"hosts": ["a1", "a2", "a3"]}}
+    file.write_text(json.dumps({"_meta": {"hostvars": {}}, **groups}))
     assert read_hosts(file, only="db")["nodes"] == ["a1", "a2", "a3"]
     with raises(Code.USAGE, " 100 ", "--only"):
         read_hosts(file)

@@ -94,7 +94,14 @@ CASES = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("name", CASES)
+def case_of(case: str, file: str) -> object:
+    """Mark the cases that run Ansible."""
+    if Path(file).suffix in (".csv", ".json"):
+        return case
+    return pytest.param(case, marks=[pytest.mark.slow, pytest.mark.needs("ansible-inventory")])
+
+
+@pytest.mark.parametrize("name", [case_of(name, name) for name in CASES])
 def test_each_format_gives_the_expected_parameters(name: str, tmp_path: Path) -> None:
     text, only, expected = CASES[name]
     (tmp_path / name).write_text(text)
@@ -113,34 +120,24 @@ def test_an_ssh_config_is_referenced_instead_of_copied(tmp_path: Path) -> None:
 
 
 REFUSED = {
-    "a port with a leading zero": ("i.yaml", "db:\n  hosts:\n    a1: {ansible_port: 022}\n", ["line 3:", "022"]),
     "a port out of range": ("t.csv", "name,ip,port\na1,10.0.0.1,70000\n", ["line 2:", "70000"]),
     "an address saved as a number": ("t.csv", "name,ip\na1,192168100101\n", ["line 2:", "192168100101", "IPv4"]),
     "an unclosed quote": ("t.csv", 'name,ip,note\na1,10.0.0.1,"old\na2,10.0.0.2,\n', ["line 2:", "quote"]),
     "an extra cell": ("t.csv", "name,ip\na1,10.0.0.1,deploy\n", ["line 2:", "','"]),
     "a repeated column": ("t.csv", "name,ip,IP\na1,10.0.0.1,10.0.0.2\n", ["line 1:", "column ip"]),
-    "a misspelled group": ("i.ini", "[db]\na1\n[bd:vars]\nansible_user=x\n", ["line 3:", "[bd]"]),
-    "a group that contains itself": ("i.ini", "[a:children]\nb\n[b:children]\na\n", ["the group ", "children"]),
-    "two jump hosts": ("i.ini", "a1 ansible_ssh_common_args='-J j1,j2'\n", ["line 1:", "[USER@]ADDRESS[:PORT]"]),
-    "an encrypted value": ("i.yaml", "db:\n  hosts:\n    a1:\n      ansible_user: !vault x\n", ["line 4:", "ansible_user"]),
-    "a dynamic inventory": ("i.yaml", "plugin: aws_ec2\n", ["ansible-inventory -i FILE --list"]),
+    "two jump hosts": ("i.ini", "a1 ansible_ssh_common_args='-J j1,j2'\n", ["[USER@]ADDRESS[:PORT]"]),
+    "an encrypted value": ("i.yaml", "db:\n  hosts:\n    a1:\n      ansible_user: !vault x\n", ["ansible_user"]),
+    "two Ansible hosts with one node name": ("i.ini", "a1.x\na1.y\n", ["a1.y", "first by a1.x"]),
     "a workbook": ("t.csv", "PK\x03\x04\0", ["UTF-8"]),
     "no address in a table": ("t.csv", "name,address\nsw1,\n", ["line 2:", "sw1", "address"]),
     "no address in an output": ("o.json", outputs(hosts={"sw1": None}), ["line 6:", "sw1", "address"]),
-    "a duplicate host": ("i.ini", "[db]\na1 ansible_host=10.0.0.1\na1 ansible_host=10.0.0.2\n", ["line 3:", "a1", "line 2", "duplicate"]),
-    "a duplicate host in YAML": ("i.yaml", "db:\n  hosts:\n    a.x:\n    a.x:\n", ["line 4:", "a.x", "line 3"]),
     "a duplicate node name": ("t.csv", "name,address\nDB_1,10.0.0.1\ndb-1,10.0.0.2\n", ["line 3:", "db-1", "line 2"]),
-    "in two groups that disagree": ("i.ini", "[a]\na1 ansible_host=10.0.0.1\n[b]\na1 ansible_host=10.0.0.2\n", ["line 4:", "ansible_host", "10.0.0.2", "10.0.0.1", "line 2"]),
     "a duplicate address": ("t.csv", "name,address\na1,10.0.0.1\na2,10.0.0.1\n", ["line 3:", "a2", "a1"]),
     "an invalid address": ("t.csv", "name,address\na1,$(reboot)\n", ["line 2:", "NAME=[USER@]ADDRESS[:PORT]"]),
-    "a connection other than SSH": ("i.ini", "a1 ansible_host=10.0.0.1 ansible_connection=winrm\n", ["line 1:", "winrm"]),
-    "a template": ("i.ini", "a1 ansible_host={{ip}}\n", ["line 1:", "{{ip}}", "ansible_host"]),
-    "a proxy command": ("i.ini", "a.x\n[all:vars]\nansible_ssh_common_args=-o ProxyCommand=nc\n", ["line 3:", "ProxyCommand=nc", "-J HOST"]),
+    "a connection other than SSH": ("i.ini", "a1 ansible_host=10.0.0.1 ansible_connection=winrm\n", ["winrm"]),
+    "a template": ("i.ini", "a1 ansible_host={{ip}}\n", ["{{ip}}", "ansible_host"]),
+    "a proxy command": ("i.ini", "a.x\n[all:vars]\nansible_ssh_common_args=-o ProxyCommand=nc\n", ["ProxyCommand=nc", "-J HOST"]),
     "different keys": ("t.csv", "name,address,key\na1,10.0.0.1,k1\na2,10.0.0.2,k2\n", ["line 3:", "a2", "--from ~/.ssh/config"]),
-    "an invalid range": ("i.ini", "a[3:1].x\n", ["line 1:", "[3:1]"]),
-    "an extra word": ("i.ini", "a.x b.x\n", ["line 1:", "'b.x'"]),
-    "an invalid section": ("i.ini", "[db:hosts]\n", ["line 1:", "[db:hosts]"]),
-    "hosts right under all": ("i.yaml", "all:\n  db1:\n", ["line 2:", "db1", "hosts:"]),
     "not YAML": ("i.yaml", "a: [\n", "line 2: syntax error"),
     "an ambiguous output": ("o.json", outputs(a={"a1": "10.0.0.1"}, b={"b1": "10.0.0.2"}), ["a, b", "--only OUTPUT"]),
     "no output": ("o.json", "{}", ["tofu output -json"]),
@@ -149,7 +146,7 @@ REFUSED = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("case", REFUSED)
+@pytest.mark.parametrize("case", [case_of(case, file) for case, (file, *_) in REFUSED.items()])
 def test_an_invalid_file_is_refused_with_its_line(case: str, tmp_path: Path) -> None:
     name, text, details = REFUSED[case]
     (tmp_path / name).write_text(text)
@@ -158,12 +155,37 @@ def test_an_invalid_file_is_refused_with_its_line(case: str, tmp_path: Path) -> 
     assert all(detail in str(caught.value) for detail in (*details, "fix: ")), caught.value
 
 
+@pytest.mark.slow
+@pytest.mark.needs("ansible-inventory")
+@pytest.mark.parametrize(
+    ("name", "text", "detail"),
+    [
+        ("i.ini", "[db]\na1\n[bd:vars]\nansible_user=x\n", "[bd:vars]"),
+        ("i.ini", "a.x b.x\n", "b.x"),
+        ("i.yaml", "plugin: aws_ec2\n", "dynamic inventory"),
+    ],
+)
+def test_ansibles_error_is_shown_with_the_users_path(tmp_path: Path, name: str, text: str, detail: str) -> None:
+    (tmp_path / name).write_text(text)
+    with pytest.raises(UsageError) as caught:
+        read_hosts(tmp_path / name)
+    assert detail in str(caught.value) and str(tmp_path / name) in caught.value.seen
+
+
+def test_a_table_in_a_legacy_encoding_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "t.csv").write_text("name,ip\nköln,192.0.2.1\n", "cp1252")
+    with pytest.raises(UsageError, match="line 2: the file is not UTF-8"):
+        read_hosts(tmp_path / "t.csv")
+
+
 def cli(*arguments: str) -> tuple[int, str]:
     done = CliRunner().invoke(main, list(arguments))
     assert done.exception is None or isinstance(done.exception, SystemExit), done.exception
     return done.exit_code, done.output
 
 
+@pytest.mark.slow
+@pytest.mark.needs("ansible-inventory")
 def test_the_written_parameter_file_is_valid(home: Path) -> None:
     (home / "inventory.ini").write_text(INI)
     out = home / "shop.yaml"

@@ -30,7 +30,6 @@ def read(home):
     [
         (TABLE.replace("\n", "\r\n"), "utf-8-sig", 0),
         (TABLE.replace(",", "\t"), "utf-16", 0),
-        (TABLE, "cp1252", 1),
         (f"City,,,,\n\n{TABLE},,,,\n", "utf-8", 0),
         ('sep=;\nAccount ID;City;Rate;Count;Final;Notes\n="007";Köln;1,5;12,00;TRUE;"a;\nb"', "utf-8", 1),
     ],
@@ -40,6 +39,13 @@ def test_every_export_gives_the_same_values(read, text, encoding, warnings):
     (row,) = table.rows.values()
     assert repr(row) == repr({"account_id": "007", "city": "Köln", "rate": 1.5, "count": 12, "final": True})
     assert len(table.warnings) == warnings
+
+
+@pytest.mark.parametrize(("city", "encoding"), [("Köln", "cp1252"), ("Київ", "cp1251")])
+def test_a_legacy_encoding_is_refused_instead_of_guessed(read, city, encoding):
+    with pytest.raises(ParameterError, match="save it as UTF-8") as caught:
+        read(TABLE.replace("Köln", city), encoding)
+    assert caught.value.where.endswith("line 2")
 
 
 def test_cells_follow_the_parameters_type(read):
