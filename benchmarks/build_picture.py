@@ -2,11 +2,8 @@
 
 from collections.abc import Sequence
 from html import escape
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from benchmarks.build import SizeResult
-
+from benchmarks.build_results import SizeResult
 
 _COLOURS = ("#3b7dd8", "#45b5c4", "#2a9d5c", "#b98500", "#7f8a2a", "#c76fa8", "#d9622b", "#7d62c4")
 _OTHER_COLOUR = "#8a8f98"

@@ -3,11 +3,8 @@
 import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from benchmarks.build import RunTimings, SizeResult
-
+from benchmarks.build_results import RunTimings, SizeResult
 
 #: The target duration of a three-node build, in seconds.
 MAX_THREE_NODE_BUILD_S = 30.0

@@ -323,7 +323,7 @@ REQUIREMENTS = (
         "firewall",
         "a firewall protects the cluster's ports",
         f"set firewall: always; {_RUN_ADVICE}",
-        lambda facts: (facts.params.walled(), "enabled" if facts.params.walled() else "disabled"),
+        lambda facts: (facts.params.has_firewall(), "enabled" if facts.params.has_firewall() else "disabled"),
     ),
     Requirement(
         "docker",

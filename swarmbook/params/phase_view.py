@@ -11,7 +11,7 @@ _PARAMETER_BY_METHOD = {
     "subnets": "overlay_subnet",
     "schedules_backups": "with_backups",
     "schedules_to_repository": "with_backups",
-    "walled": "firewall",
+    "has_firewall": "firewall",
     "packages_go": "undo_packages",
 }
 

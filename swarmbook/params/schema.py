@@ -762,7 +762,7 @@ class Params(BaseModel):
         """Return the ranges from which containers get their addresses, by parameter."""
         return {"overlay_subnet": self.overlay_subnet, "swarm_address_pool": self.swarm_address_pool}
 
-    def walled(self) -> bool:
+    def has_firewall(self) -> bool:
         """Tell whether the nodes get swarmbook's firewall."""
         return self.firewall == "always" or (self.firewall == "auto" and self.provider != "lab")
 

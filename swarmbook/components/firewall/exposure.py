@@ -70,7 +70,7 @@ def evaluate_open_ports(params: Params, node: Node, opened: Sequence[Port], *, b
     listed = ", ".join(f"{port} ({port.what})" for port in opened)
     if not opened:
         return Check(node.name, _CHECK_NAME, wanted="closed", seen="closed", ok=True)
-    if not params.walled():
+    if not params.has_firewall():
         return Check(
             node.name,
             _CHECK_NAME,

@@ -20,7 +20,6 @@ from swarmbook.components.backup.chain import find_chain, with_fingerprint
 from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Sink, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
-from swarmbook.components.backup.ownership import refuse_reserved_repository
 from swarmbook.components.backup.pipes import stream_from_pipe
 from swarmbook.components.backup.repository import (
     contents_of,
@@ -47,6 +46,7 @@ from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import expired_by_age, expired_by_policy
 from swarmbook.model.snapshots import Snapshot, history_start, select_snapshot
 from swarmbook.params import Params
+from swarmbook.phases.backup.ownership import refuse_reserved_repository
 from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, sh
 from swarmbook.ssh.compression import COMPRESS, decompressing_sink

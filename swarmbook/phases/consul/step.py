@@ -34,8 +34,6 @@ from swarmbook.components.consul.config import (
     essential_settings,
 )
 from swarmbook.components.consul.probe import NodeState, node_probe
-from swarmbook.components.consul.reload import reload_certificates
-from swarmbook.components.consul.restarts import MARK_OUTDATED, restart_agents
 from swarmbook.components.consul.tokens import (
     delete_replaced_tokens,
     has_replaced_token,
@@ -64,6 +62,8 @@ from swarmbook.model.checks import Check, equal
 from swarmbook.model.health import Role
 from swarmbook.model.phases import PhaseId
 from swarmbook.params import Params
+from swarmbook.phases.consul.reload import reload_certificates
+from swarmbook.phases.consul.restarts import MARK_OUTDATED, restart_agents
 from swarmbook.ssh.commands import Script, lines, sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import number, understood

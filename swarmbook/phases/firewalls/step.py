@@ -80,7 +80,7 @@ def desired_firewalls(params: Params, nodes: Sequence[Node], states: Mapping[str
             peers = [address for address in (*addresses, *near) if address != node.private_address]
             host_rules[node.name] = required_rules(states[node.name].host_firewall, node.private_address, peers, ports)
     return DesiredFirewalls(
-        enabled=params.walled(), ports=tuple(ports), clients=clients, rules=rules, host_rules=host_rules
+        enabled=params.has_firewall(), ports=tuple(ports), clients=clients, rules=rules, host_rules=host_rules
     )
 
 
@@ -247,6 +247,6 @@ def firewall_check(host: str, firewall: FirewallState) -> Check:
 @look()
 def check_firewall(book: Book) -> CheckTable:
     """Check that the firewalls are active and that the cluster's ports are closed on public addresses."""
-    firewalls = book.fleet.each(lambda host: host.ask(FIREWALL)) if book.params.walled() else {}
+    firewalls = book.fleet.each(lambda host: host.ask(FIREWALL)) if book.params.has_firewall() else {}
     rows = [firewall_check(host, firewall) for host, firewall in firewalls.items()]
     return CheckTable([*rows, *public_port_checks(book, before_wall=False)])

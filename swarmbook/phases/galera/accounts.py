@@ -12,14 +12,6 @@ from swarmbook.book.forecast import Forecast
 from swarmbook.book.step import Step
 from swarmbook.components.current_secrets import record_installed_secrets
 from swarmbook.components.galera.catalog import catalog_probe
-from swarmbook.components.galera.declared import (
-    ACTIONS,
-    Declarations,
-    declared_checks,
-    plan_declared,
-    read_declarations,
-    sql_for_change,
-)
 from swarmbook.components.galera.members import client_command, find_container, service_name
 from swarmbook.components.galera.root_session import run_as_root
 from swarmbook.components.galera.sql import VERIFIER
@@ -30,6 +22,14 @@ from swarmbook.model.phases import PhaseId
 from swarmbook.model.transcript import emphasized, folded
 from swarmbook.params import Params
 from swarmbook.params.accounts import users_of
+from swarmbook.phases.galera.declared import (
+    ACTIONS,
+    Declarations,
+    declared_checks,
+    plan_declared,
+    read_declarations,
+    sql_for_change,
+)
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import KeyUsage, Purpose

@@ -17,11 +17,11 @@ from swarmbook.components.galera.members import member_name, running_containers_
 from swarmbook.components.galera.positions import forget_positions
 from swarmbook.components.galera.probe import Galera, Member, no_serving_member_error
 from swarmbook.components.galera.stack import GaleraStack, essential_settings, stack_document
-from swarmbook.components.galera.wait_synced import SyncWait, ask_members
 from swarmbook.components.monitoring.silences import planned_restart
 from swarmbook.components.preconditions import require_swarm
 from swarmbook.components.swarm import stack
 from swarmbook.phases.galera.plan import RESUME_TIMEOUT_S
+from swarmbook.phases.galera.wait_synced import SyncWait, ask_members
 from swarmbook.ssh.commands import main_command, sh
 from swarmbook.ssh.hosts import Host
 

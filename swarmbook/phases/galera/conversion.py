@@ -13,10 +13,10 @@ from swarmbook.components.galera.members import (
     query_probe,
     service_name,
 )
-from swarmbook.components.galera.tables import CONVERTED_SUFFIX, CONVERTING, ORIGINAL_SUFFIX, Table, unsafe_tables_probe
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.phases.galera.tables import CONVERTED_SUFFIX, CONVERTING, ORIGINAL_SUFFIX, Table, unsafe_tables_probe
 from swarmbook.ssh.commands import Script, sh
 
 _MAX_NAME_LENGTH = 64 - len(ORIGINAL_SUFFIX)

@@ -17,7 +17,6 @@ from swarmbook.components.consul.tokens import (
     list_tokens,
     write_token,
 )
-from swarmbook.components.galera.interim_certificates import load_interim_certificates
 from swarmbook.components.galera.members import ROLES, endpoint_name
 from swarmbook.components.galera.positions import load_positions
 from swarmbook.components.galera.probe import Galera, Member, Wsrep, member_probe
@@ -25,7 +24,6 @@ from swarmbook.components.galera.scripts import initial_scripts
 from swarmbook.components.galera.settings import validate_settings
 from swarmbook.components.galera.sizing import machine_probe
 from swarmbook.components.galera.stack import GaleraStack, build_stack, stack_document
-from swarmbook.components.galera.states import show_state_timeline
 from swarmbook.components.images.delivery import ensure_images, image_of, nodes_without_image
 from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.components.standby.replaced_source import fence_replaced_source, observe_replacement
@@ -37,7 +35,9 @@ from swarmbook.model.phases import PhaseId
 from swarmbook.model.transcript import folded
 from swarmbook.params import Params
 from swarmbook.phases.galera.apply import MemberOperations
+from swarmbook.phases.galera.interim_certificates import load_interim_certificates
 from swarmbook.phases.galera.plan import consul_token_name, plan_galera, retired_secrets
+from swarmbook.phases.galera.states import show_state_timeline
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe
 from swarmbook.state.pki import Purpose

@@ -17,16 +17,13 @@ from swarmbook.components.galera.agents import agent_status_probe
 from swarmbook.components.galera.comparison import compare_contents, compare_schemas
 from swarmbook.components.galera.counters import cache_counters
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.galera.definers import definer_checks, unsafe_definers_probe
 from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
-from swarmbook.components.galera.events import check_events, events_probe
 from swarmbook.components.galera.lost_names import find_lost_names, lost_name_checks, unchecked_name_checks
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.replication_source import replication_source_probe
 from swarmbook.components.galera.sequences import cached_sequences_probe, check_sequences
 from swarmbook.components.galera.sql import address_of, connect
-from swarmbook.components.galera.tables import check_replicated, unsafe_tables_probe
 from swarmbook.components.standby.checks import source_checks
 from swarmbook.components.standby.replaced_source import find_second_writer
 from swarmbook.components.swarm.connectivity import overlay_checks
@@ -36,6 +33,9 @@ from swarmbook.model.deployed import MaterialKind, parse_deployed_software
 from swarmbook.model.transcript import emphasized, folded
 from swarmbook.model.writers import WRITERS_CHECK
 from swarmbook.phases.galera.accounts import account_drift_checks
+from swarmbook.phases.galera.definers import definer_checks, unsafe_definers_probe
+from swarmbook.phases.galera.events import check_events, events_probe
+from swarmbook.phases.galera.tables import check_replicated, unsafe_tables_probe
 from swarmbook.render.drawing import Card, Part, topology
 from swarmbook.ssh.fleet import fan_out
 from swarmbook.ssh.hosts import Host

@@ -25,11 +25,11 @@ from swarmbook.components.galera.members import (
     service_name,
 )
 from swarmbook.components.galera.root_session import run_as_root
-from swarmbook.components.monitoring.services import LOGIN, consul_tokens, password_of
 from swarmbook.components.preconditions import require_consul
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.phases.monitoring.services import LOGIN, consul_tokens, password_of
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, container_id
 

@@ -11,12 +11,12 @@ from swarmbook.components.galera.members import (
     monitoring_stack,
 )
 from swarmbook.components.monitoring.named_file import remember_file_for_alerts
-from swarmbook.components.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, images_by_node
 from swarmbook.components.stack_step import StackState, StackStep
 from swarmbook.components.swarm import stack
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
 from swarmbook.params import Params
+from swarmbook.phases.monitoring.services import FOLDER, DesiredMonitoring, desired_monitoring, images_by_node
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe
 

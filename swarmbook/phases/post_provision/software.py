@@ -98,7 +98,7 @@ def desired_software(params: Params, systems: Mapping[str, System]) -> DesiredSo
 
 
 def _firewall_packages(params: Params) -> tuple[str, ...]:
-    return ("wall",) if params.walled() else ()
+    return ("wall",) if params.has_firewall() else ()
 
 
 def _disk_tools(params: Params, host: str, disk: Disk) -> tuple[str, ...]:

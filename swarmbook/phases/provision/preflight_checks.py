@@ -100,14 +100,14 @@ def _awaits_firewall_rules(params: Params, node: Node, other: NodeFacts, closed:
 
     This covers swarmbook's own firewall, and a ufw or firewalld that notebook 03 configures.
     """
-    if other.host_firewall and closed and params.walled():
+    if other.host_firewall and closed and params.has_firewall():
         return True
     return bool(other.allowed_addresses) and node.private_address not in other.allowed_addresses
 
 
 def _platform_checks(params: Params, node: Node, facts: NodeFacts, architecture: str) -> list[Check]:
     """Check the platform requirements early, before any disk is formatted."""
-    netfilter = netfilter_problems(facts.missing_netfilter_features, firewall=params.walled())
+    netfilter = netfilter_problems(facts.missing_netfilter_features, firewall=params.has_firewall())
     engine, problem = _engine_version_and_fix(params, facts)
     return [
         _check_with_fix(

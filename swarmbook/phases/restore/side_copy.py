@@ -13,7 +13,6 @@ from swarmbook.book.step import Step
 from swarmbook.components.backup.fetch import cleanup_command, fetch, require_free_space
 from swarmbook.components.backup.locations import list_locations
 from swarmbook.components.backup.replay import APPROXIMATE_WARNING, replay
-from swarmbook.components.backup.table_copy import Database, copy_tables
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.data import data_folder
@@ -28,6 +27,7 @@ from swarmbook.params import Params
 from swarmbook.phases.restore.dropped import is_dropped, is_in_place, object_exists, points_before_removal
 from swarmbook.phases.restore.probe import data_directory_probe
 from swarmbook.phases.restore.source import RestoreSource, find_source, names_no_point, restored_owner
+from swarmbook.phases.restore.table_copy import Database, copy_tables
 from swarmbook.phases.restore.table_objects import foreign_keys, list_objects
 from swarmbook.phases.restore.table_return import return_objects
 from swarmbook.ssh.hosts import Host

@@ -5,9 +5,9 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Any
 
-from swarmbook.components.backup.table_copy import Database
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.statements import quote
+from swarmbook.phases.restore.table_copy import Database
 
 #: Each row holds an object's kind, its name, and the table to which it belongs.
 _OBJECTS_SQL = """SELECT HEX(JSON_ARRAY(IF(TABLE_TYPE IN ('VIEW', 'SEQUENCE'), TABLE_TYPE, 'TABLE'), TABLE_NAME, TABLE_NAME))

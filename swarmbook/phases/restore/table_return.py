@@ -8,10 +8,10 @@ import hashlib
 from collections.abc import Sequence
 
 from swarmbook.base.errors import CommandFailed, WorldError
-from swarmbook.components.backup.table_copy import Database, copy_tables, transfer
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.statements import quote
 from swarmbook.model.checks import Check
+from swarmbook.phases.restore.table_copy import Database, copy_tables, transfer
 from swarmbook.phases.restore.table_objects import ForeignKey, foreign_keys, list_objects
 
 _TEMPORARY_PREFIX = "swarmbook_restoring_"

@@ -11,13 +11,13 @@ from swarmbook.book.book import Book
 from swarmbook.components.consul.config import FOLDER as CONSUL_FOLDER
 from swarmbook.components.current_secrets import SECRETS_DOCUMENT, outdated_files
 from swarmbook.components.galera.members import member_name, service_name
-from swarmbook.components.galera.secret_files import (
+from swarmbook.components.node_documents import NodeDocuments
+from swarmbook.phases.rotation.secret_files import (
     INSTALLED_FOLDER,
     encode_files_script,
     member_secrets_probe,
     read_encoded_files,
 )
-from swarmbook.components.node_documents import NodeDocuments
 from swarmbook.phases.rotation.stages import find_refused_passwords
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Probe, understood

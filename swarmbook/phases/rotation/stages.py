@@ -6,11 +6,11 @@ from swarmbook.base.errors import OutOfOrder
 from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import service_name
-from swarmbook.components.galera.secret_files import member_secrets_probe
 from swarmbook.components.galera.users import logins_probe, password_hash
 from swarmbook.components.node_documents import NodeDocuments
 from swarmbook.components.operations import read_operations
 from swarmbook.params.accounts import password_name, users_of
+from swarmbook.phases.rotation.secret_files import member_secrets_probe
 from swarmbook.phases.rotation.selection import credential_kind, password_credential, rotate_arguments, user_of
 from swarmbook.state.pki import CertificateAuthority, Purpose, RotationStage
 

@@ -4,7 +4,7 @@ import pytest
 
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.events import Event, Events, record_statements, statuses_to_restore
-from swarmbook.components.galera.events import check_events
+from swarmbook.phases.galera.events import check_events
 
 EVENT, ALTERED = Event("61", "65", 100), Event("61", "65", 101)
 UNKNOWN = "SLAVESIDE_DISABLED"

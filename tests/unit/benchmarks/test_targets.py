@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks.build import RunTimings, SizeResult
+from benchmarks.build_results import RunTimings, SizeResult
 from benchmarks.targets import describe_bottleneck, targets
 
 

@@ -20,7 +20,6 @@ from swarmbook.components.ca_rotation import expiry_alert_days
 from swarmbook.components.monitoring.alertmanager import delivery_result
 from swarmbook.components.monitoring.api import _alert, _series
 from swarmbook.components.monitoring.config import node_exporter_service_name, prometheus_yml, rules_yaml
-from swarmbook.components.monitoring.services import node_identity_line, stack_document
 from swarmbook.diagnosis.metrics import render_prometheus_text, row_metrics
 from swarmbook.diagnosis.status import NodeStatus
 from swarmbook.model.health import ClusterStatus, ContainerState, EngineState, GaleraState, Role, SwarmState
@@ -28,6 +27,7 @@ from swarmbook.model.phases import PHASES
 from swarmbook.params import Params, load_params
 from swarmbook.phases.monitoring.access import AccessState, AccountState, DesiredAccess, admit, create_account_sql
 from swarmbook.phases.monitoring.charts import CHARTS
+from swarmbook.phases.monitoring.services import node_identity_line, stack_document
 from swarmbook.phases.monitoring.step import MonitoringState, NodeServices, services_not_running
 from swarmbook.phases.monitoring.verify import expected_targets
 from swarmbook.render.curves import Curve, draw_curves

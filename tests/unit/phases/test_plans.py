@@ -28,7 +28,6 @@ from swarmbook.components.galera.agents import AgentStatus
 from swarmbook.components.galera.probe import Galera, Member, Position, Wsrep
 from swarmbook.components.galera.stack import GaleraStack
 from swarmbook.components.host.disk_probe import Disk
-from swarmbook.components.monitoring import services
 from swarmbook.components.swarm import stack
 from swarmbook.components.swarm.probe import LocalSwarmState
 from swarmbook.components.swarm.state import Swarm
@@ -44,6 +43,7 @@ from swarmbook.phases.destroy.probe import Installation
 from swarmbook.phases.endpoint import step as endpoint_step
 from swarmbook.phases.engine import step as engine
 from swarmbook.phases.firewalls import step as firewalls
+from swarmbook.phases.monitoring import services
 from swarmbook.phases.monitoring import step as monitoring_step
 from swarmbook.phases.overlay import step as overlay
 from swarmbook.phases.post_provision import disks, software

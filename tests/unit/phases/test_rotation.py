@@ -10,11 +10,11 @@ from swarmbook.api.selection import adapt_to_skipped_nodes, for_command
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
-from swarmbook.components.monitoring.services import password_of
 from swarmbook.model.change import Action
 from swarmbook.model.phases import ROTATIONS, rotation_phases
 from swarmbook.params import Params, params_from_namespace
 from swarmbook.params.without import without_nodes
+from swarmbook.phases.monitoring.services import password_of
 from swarmbook.phases.rotation import begin, postponed_rotations, two_stages
 from swarmbook.phases.rotation.stages import is_password_stage_undeployed
 from swarmbook.phases.rotation.step import RotationState

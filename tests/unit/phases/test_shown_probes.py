@@ -12,7 +12,6 @@ from swarmbook.components.consul import config
 from swarmbook.components.consul.cli import cli_excerpts, setup_lines
 from swarmbook.components.galera.members import sql_command
 from swarmbook.components.galera.probe import member_probe
-from swarmbook.components.galera.tables import unsafe_tables_probe
 from swarmbook.components.galera.users import logins_probe
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.swarm import stack
@@ -20,6 +19,7 @@ from swarmbook.components.swarm.probe import SWARM_NODES
 from swarmbook.model.transcript import Transcript
 from swarmbook.net.sql import Content, Recording
 from swarmbook.params import Params
+from swarmbook.phases.galera.tables import unsafe_tables_probe
 from swarmbook.phases.overlay.pings import PingResult, parse_ping_replies, ping_excerpts, ping_script
 from swarmbook.phases.overlay.step import swarm_network_probe
 from swarmbook.phases.renewal import _expiry_probe

@@ -1,5 +1,5 @@
 case: tables that are not replicated, and one without a primary key
-probe: swarmbook.components.galera.tables:unsafe_tables_probe
+probe: swarmbook.phases.galera.tables:unsafe_tables_probe
 arguments: [galera_sw1]
 answer: |
   rows

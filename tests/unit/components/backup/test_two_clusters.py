@@ -9,13 +9,13 @@ import yaml
 
 from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
-from swarmbook.components.backup.ownership import refuse_reserved_repository
 from swarmbook.components.backup.repository import contents_of, repository_address, repository_of
 from swarmbook.components.backup.restic import Contents
 from swarmbook.model.archive import Segment, tags_of
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.snapshots import Snapshot
 from swarmbook.params import Params
+from swarmbook.phases.backup.ownership import refuse_reserved_repository
 from swarmbook.phases.backup.step import take
 from swarmbook.state.cluster import Cluster
 from swarmbook.state.kit import RecoveryKit

@@ -8,11 +8,11 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
-from swarmbook.components.galera import wait_synced
 from swarmbook.components.galera.probe import Member, Wsrep
-from swarmbook.components.galera.wait_synced import SyncWait
 from swarmbook.docker.api import Task
 from swarmbook.docker.types import Service
+from swarmbook.phases.galera import wait_synced
+from swarmbook.phases.galera.wait_synced import SyncWait
 from swarmbook.testing.errors import raises
 
 SYNCED = Member(running=True, healthy=True, wsrep=Wsrep("Synced", "Primary", ready=True))

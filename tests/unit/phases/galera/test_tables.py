@@ -3,9 +3,9 @@
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.tables import CONVERTING, Table, check_replicated, unsafe_tables_probe
 from swarmbook.params import Params
 from swarmbook.phases.galera.conversion import PendingConversions, convert
+from swarmbook.phases.galera.tables import CONVERTING, Table, check_replicated, unsafe_tables_probe
 from swarmbook.testing.errors import raises
 
 M, P = Table("app", "m", "MyISAM"), Table("app", "p", "InnoDB")

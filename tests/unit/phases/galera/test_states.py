@@ -9,10 +9,10 @@ import pytest
 
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
-from swarmbook.components.galera import states as galera_states
 from swarmbook.components.galera.probe import Galera, Member, Wsrep
-from swarmbook.components.galera.states import parse_state_changes, show_state_timeline, timeline
 from swarmbook.params import Params
+from swarmbook.phases.galera import states as galera_states
+from swarmbook.phases.galera.states import parse_state_changes, show_state_timeline, timeline
 from swarmbook.state.cluster import Cluster
 
 NOON = 1795608000.0  # 2026-11-25T12:00:00Z

@@ -12,18 +12,18 @@ from swarmbook.base.codes import Code
 from swarmbook.book.book import Book
 from swarmbook.book.planning import PlannedBook, plan_step
 from swarmbook.components.galera.catalog import Account, Catalog, catalog_probe
-from swarmbook.components.galera.declared import (
+from swarmbook.components.galera.users import ED25519, Login
+from swarmbook.model.change import Action
+from swarmbook.params import Params, load_params, mistakes_in
+from swarmbook.params.accounts import PRIVILEGES
+from swarmbook.phases.galera import accounts
+from swarmbook.phases.galera.declared import (
     Declarations,
     declared_checks,
     plan_declared,
     read_declarations,
     sql_for_change,
 )
-from swarmbook.components.galera.users import ED25519, Login
-from swarmbook.model.change import Action
-from swarmbook.params import Params, load_params, mistakes_in
-from swarmbook.params.accounts import PRIVILEGES
-from swarmbook.phases.galera import accounts
 from swarmbook.testing.errors import raises
 
 SELECT = frozenset({"SELECT"})
