@@ -13,16 +13,22 @@ from typing import Literal, get_args, get_origin
 
 from swarmbook.base.catalog import catalog_entries
 from swarmbook.params import Params
-from swarmbook.params.groups import parameters_by_topic
+from swarmbook.params.groups import ARGUMENTS_HEADING, COMMON_HEADING, parameters_by_heading
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
+
+_INTRODUCTIONS = {
+    COMMON_HEADING: "Most clusters need only these.\n\n",
+    ARGUMENTS_HEADING: "Commands set these from their options, so leave them out of parameter files.\n"
+    "Give them with `-p` to `run` or `plan --for`, or set them in a notebook.\n\n",
+}
 
 
 def parameters() -> str:
     """Render the page of every parameter, with its default and description."""
     rows: dict[str, list[str]] = {}
-    for group, name in ((topic, name) for topic, names in parameters_by_topic().items() for name in names):
+    for group, name in ((heading, name) for heading, names in parameters_by_heading().items() for name in names):
         field = Params.model_fields[name]
         text = (field.description or "").replace("|", "\\|").replace("<", "&lt;")
         choices = get_args(field.annotation) if get_origin(field.annotation) is Literal else ()
@@ -30,7 +36,9 @@ def parameters() -> str:
             text += f". Values: {', '.join(f'`{choice}`' for choice in choices)}"
         rows.setdefault(group, []).append(f"| `{name}` | `{json.dumps(field.default)}` | {text} |")
     tables = "\n".join(
-        f"## {title}\n\n| Name | Default | Description |\n|---|---|---|\n" + "\n".join(rows[title]) + "\n"
+        f"## {title}\n\n{_INTRODUCTIONS.get(title, '')}| Name | Default | Description |\n|---|---|---|\n"
+        + "\n".join(rows[title])
+        + "\n"
         for title in rows
     )
     return (

@@ -39,7 +39,7 @@ lazy from swarmbook.diagnosis.status import (
 lazy from swarmbook.model.checks import Table
 lazy from swarmbook.model.corrections import describe_modes
 lazy from swarmbook.params import phase_params
-lazy from swarmbook.params.groups import parameters_by_topic
+lazy from swarmbook.params.groups import parameters_by_heading, topic_of
 lazy from swarmbook.phases import certificates
 lazy from swarmbook.record.access_log import record_access
 lazy from swarmbook.record.runs import create_run_folder
@@ -324,13 +324,14 @@ def exec_openssh(command: list[str]) -> None:
 def show_params(word: str, as_json: bool) -> None:
     """List or search the parameters and their defaults.
 
-    With WORD, lists the parameters whose name, description or topic contains it, and the notebooks that use them.
+    The common settings come first, and the arguments of commands last. With WORD, lists the parameters whose name,
+    description or heading contains it, and the notebooks that use them.
     """
-    topics = {name: topic for topic, names in parameters_by_topic().items() for name in names}
+    headings = {name: heading for heading, names in parameters_by_heading().items() for name in names}
     readers = {number: phase_params(number) for number in PHASES}
     rows = {}
     for name, field in Params.model_fields.items():
-        if word.lower() in f"{name} {field.description} {topics[name]}".lower():
+        if word.lower() in f"{name} {field.description} {topic_of(name)} {headings[name]}".lower():
             rows[name] = {
                 "name": name,
                 "type": type(field.default).__name__,
@@ -339,19 +340,19 @@ def show_params(word: str, as_json: bool) -> None:
                 "meaning": field.description or "",
             }
     if not rows:
-        close = difflib.get_close_matches(word, topics, n=1)
+        close = difflib.get_close_matches(word, headings, n=1)
         raise UsageError(f"no parameter matches {word}", next=" ".join(["swarmbook params", *close]))
     if as_json:
         say(json.dumps(list(rows.values()), indent=2))
         return
     width = min(max(shutil.get_terminal_size().columns, 20), 120)
     sections = dict[str, list[str]]()
-    for row in (rows[name] for name in topics if name in rows):
+    for row in (rows[name] for name in headings if name in rows):
         used = f" (notebooks {row['notebooks']})" if word and row["notebooks"] else ""
         for indent, text in ((2, "{name}: {type} = {default}".format(**row)), (6, row["meaning"] + used)):
             lines = textwrap.wrap(text, width, initial_indent=" " * indent, subsequent_indent=" " * 6)
-            sections.setdefault(topics[row["name"]], []).extend(lines)
-    say("\n\n".join("\n".join([topic, *lines]) for topic, lines in sections.items()))
+            sections.setdefault(headings[row["name"]], []).extend(lines)
+    say("\n\n".join("\n".join([heading, *lines]) for heading, lines in sections.items()))
 
 
 @click.command(epilog=example("swarmbook explain disk-not-empty"))
