@@ -109,6 +109,7 @@ def test_the_shared_cas_are_not_rotated(lab: Lab) -> None:
     assert bundles
     for name in ("replication", "database", "all"):
         lab.book("rotate", name).expect(2, "shop")
+    lab.book("rotate", "all", "--lost-directory", "--yes").expect(2, "shop")
     assert {file: file.read_bytes() for file in bundles} == bundles
     lab.book("status").expect(0)
 

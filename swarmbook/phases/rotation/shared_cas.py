@@ -61,17 +61,31 @@ def other_rotations(selected: Sequence[str], begun: Sequence[str]) -> list[str]:
     return [name for name in selected if name == credential_kind(name) and name not in excluded]
 
 
+def _other_databases(book: Book) -> list[str]:
+    manager = require_swarm(book)
+    services = book.fleet[manager].ask(_services_probe(book.cluster.name))
+    if services is None:
+        raise WorldError("the swarm's services cannot be listed", where=manager, next="swarmbook status PARAMS")
+    return other_stacks(book.params, services)
+
+
+def require_only_database(book: Book) -> None:
+    """Refuse to replace a lost directory, and with it every CA, while another database depends on those CAs."""
+    if others := _other_databases(book):
+        raise UsageError(
+            "a lost directory cannot be replaced while another database shares the CAs; nothing was changed",
+            where=", ".join(others),
+            next="get the current directory or its recovery kit, or read docs/maintenance.md#if-the-current-directory-is-lost",
+        )
+
+
 def require_unshared_cas(book: Book, selected: Sequence[str]) -> None:
     """Refuse a rotation after which another database's members could not rejoin. A begun rotation can finish."""
     begun = between_stages(book)
     shared = [name for name in selected if name in _SHARED_CAS and name not in begun]
     if not shared:
         return
-    manager = require_swarm(book)
-    services = book.fleet[manager].ask(_services_probe(book.cluster.name))
-    if services is None:
-        raise WorldError("the swarm's services cannot be listed", where=manager, next="swarmbook status PARAMS")
-    if others := other_stacks(book.params, services):
+    if others := _other_databases(book):
         rest = other_rotations(selected, begun)
         raise UsageError(
             f"{' and '.join(shared)} cannot be rotated while another database shares the CA; nothing was changed",

@@ -28,7 +28,7 @@ from swarmbook.phases.rotation.selection import (
     selected_credentials,
     user_of,
 )
-from swarmbook.phases.rotation.shared_cas import require_unshared_cas
+from swarmbook.phases.rotation.shared_cas import require_only_database, require_unshared_cas
 from swarmbook.phases.rotation.stages import between_stages, find_advanced, find_undeployed, old_password
 from swarmbook.ssh.commands import sh
 from swarmbook.state.pki import CertificateAuthority, Purpose, RotationStage
@@ -97,6 +97,7 @@ class BeginRotation(Step[RotationState, Sequence[PendingRotation]]):
             )
         if has_taken_over(book):
             return RotationState(held=frozenset(between_stages(book)))
+        require_only_database(book)
         return RotationState(deployed=read_deployed_secrets(book))
 
     def want(self, book: Book, seen: RotationState) -> Sequence[PendingRotation]:

@@ -8,7 +8,7 @@ import pytest
 
 from swarmbook.api.selection import adapt_to_skipped_nodes, for_command
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import UsageError
+from swarmbook.base.errors import UsageError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.model.change import Action
 from swarmbook.model.phases import ROTATIONS, rotation_phases
@@ -18,6 +18,7 @@ from swarmbook.phases.monitoring.services import password_of
 from swarmbook.phases.rotation import begin, postponed_rotations, two_stages
 from swarmbook.phases.rotation.stages import is_password_stage_undeployed
 from swarmbook.phases.rotation.step import RotationState
+from swarmbook.ssh.hosts import Host
 from swarmbook.state.pki import Purpose, RotationStage
 from swarmbook.testing.errors import raises
 
@@ -73,6 +74,27 @@ def test_nothing_is_rotated_by_default(open_cluster: Callable[..., Book]) -> Non
     book = open_cluster()
     before = secrets_of(book)
     assert planned(book) == [] and secrets_of(book) == before
+
+
+@pytest.mark.parametrize(
+    ("services", "code", "message"),
+    [
+        (("galera_sw1", "shop_sw1"), Code.USAGE, "another database shares the CAs"),
+        (None, WorldError.code, "cannot be listed"),
+        (("galera_sw1", "galera-endpoint_writer"), None, ""),
+    ],
+)
+def test_a_lost_directory_is_replaced_only_for_a_single_database(open_cluster, monkeypatch, services, code, message):
+    book = open_cluster("all", rotate_lost_directory=True)
+    for module in ("step", "shared_cas"):
+        monkeypatch.setattr(f"swarmbook.phases.rotation.{module}.require_swarm", lambda _: "sw1")
+    monkeypatch.setattr("swarmbook.phases.rotation.step.read_deployed_secrets", lambda _: "the nodes' secrets")
+    monkeypatch.setattr(Host, "ask", lambda *_: services)
+    if code:
+        with raises(code, message):
+            begin.observe(book)
+    else:
+        assert begin.observe(book).deployed
 
 
 def test_every_token_is_replaced(open_cluster: Callable[..., Book]) -> None:
