@@ -100,7 +100,14 @@ def create(settings: Settings, processes: Processes) -> None:
 
 def _application_account_sql(database: str, user: str) -> str:
     """Return the SQL for the application's database and user, which is locked until phase 07 sets its password."""
-    statements = ["DROP DATABASE IF EXISTS test", "DELETE FROM mysql.global_priv WHERE User = ''", "FLUSH PRIVILEGES"]
+    statements = [
+        "DROP DATABASE IF EXISTS test",
+        # The server refuses a direct change to a grant table unless it is local. The other members copy this datadir.
+        "SET wsrep_on = OFF, sql_log_bin = OFF",
+        "DELETE FROM mysql.global_priv WHERE User = ''",
+        "SET wsrep_on = ON, sql_log_bin = ON",
+        "FLUSH PRIVILEGES",
+    ]
     if database:
         statements.append(f"CREATE DATABASE IF NOT EXISTS `{database}`")
     if user:

@@ -175,6 +175,8 @@ class Code(StrEnum):
     UNSAFE_DEFINER = "unsafe-definer"
     BINLOGS_PURGED = "binlogs-purged"
     CACHED_SEQUENCE = "cached-sequence"
+    REFUSED_PROGRAM = "refused-program"
+    ZONED_COLUMN = "zoned-column"
     DEFAULT_CHANGED = "default-changed"
     DIVERGED_DATA = "diverged-data"
     SET_ASIDE_NOT_COMPARED = "set-aside-not-compared"

@@ -696,6 +696,32 @@ cached-sequence:
     For a default, also drop it, and assign `NEXTVAL(NAME)` to the column in a `BEFORE INSERT` trigger instead.
   test: tests/live/test_main_job.py::test_a_cached_sequence_is_refused_and_an_existing_one_is_reported
 
+refused-program:
+  title: A stored program contains a statement that the members refuse
+  codes: [refused-program]
+  means: The statement could change one member alone. After an upgrade, it is still allowed until no stored program contains such a statement.
+  fix: |
+    Change each program that `verify` names, and then run `swarmbook run PARAMS`:
+
+    - Replace `CREATE OR REPLACE TABLE ... SELECT` with `DROP TABLE IF EXISTS` and `CREATE TABLE ... SELECT`.
+    - Remove an `ENGINE` other than InnoDB, make the table temporary, or list it in `mariadb_unreplicated`.
+    - Replace a write to a grant table with `GRANT`, `REVOKE` or `ALTER USER`.
+
+    The check searches the program's text, so also remove such statements from its comments.
+  test: tests/live/test_main_job.py::test_verify_names_the_objects_that_would_be_refused
+
+zoned-column:
+  title: A generated column depends on the session's time zone
+  codes: [zoned-column]
+  means: The other members, standbys and restores compute the column again, and can store other values. In a table without a primary key, an `UPDATE` or `DELETE` from another time zone can evict the writer and lose its commit.
+  fix: |
+    If the table has no primary key, add one first with `swarmbook alter`. Then choose one of these changes:
+
+    - Drop the column, and add it again as `VIRTUAL`.
+    - Change the `TIMESTAMP` column that it reads to `DATETIME`, and store UTC there.
+    - Make it an ordinary column with `ALTER TABLE ... MODIFY`, assign it in triggers, and fill it once with `UPDATE`.
+  test: tests/live/test_main_job.py::test_verify_names_the_objects_that_would_be_refused
+
 default-changed:
   title: A default would change an existing cluster
   codes: [default-changed]
@@ -744,7 +770,7 @@ tables-not-replicated:
   codes: [tables-not-replicated]
   means: Galera replicates only InnoDB tables, so the rows of any other table can differ between members. A table without a primary key is safe only if one member accepts all writes.
   fix: |
-    Convert MyISAM and Aria tables with `mariadb_convert_tables: true`, as `docs/schema.md` describes.
+    Convert MyISAM, Aria, MEMORY and CSV tables with `mariadb_convert_tables: true`, as `docs/schema.md` describes.
 
     For tables without a primary key, add one, or route all writes to one member: set `with_endpoint: true`, and run `swarmbook run PARAMS`. To exempt a table from these checks, list it in `mariadb_unreplicated`.
   test: tests/live/test_schema_objects.py::test_converting_an_existing_table_uses_the_writers_rows

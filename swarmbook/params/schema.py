@@ -351,7 +351,9 @@ class Params(BaseModel):
         "tables that need not use InnoDB or have a primary key, each as DATABASE.TABLE; they are never converted",
     )
     mariadb_convert_tables: bool = _param(
-        False, "07", "convert existing MyISAM and Aria tables to InnoDB; each table is unavailable while it is copied"
+        False,
+        "07",
+        "convert existing MyISAM, Aria, MEMORY and CSV tables to InnoDB; each is unavailable while it is copied",
     )
     verify_deep: bool = _param(
         False, "08", "compare all table contents between the members during verification, and a standby with its source"

@@ -251,7 +251,7 @@ _SENTENCES: Mapping[Action, Callable[[Change], str]] = {
     Action.REUNITE: _template("wait up to {} s for the members with data to reconnect"),
     Action.JOIN_CLUSTER: _template("joined the cluster"),
     Action.AWAIT_MEMBER: _template("wait until the member is Synced"),
-    Action.UPDATE_MEMBER: _template("member restarted with its new settings"),
+    Action.UPDATE_MEMBER: _with_reason("member restarted with its new settings"),
     Action.CONVERT_TABLE: _template("table {} converted to InnoDB with this member's rows, and unavailable meanwhile"),
     Action.LOGIN: _with_reason("account {user}, authenticated by {method}"),
     Action.REMOVE_LOGIN: _template("remote account {} removed"),

@@ -40,8 +40,9 @@ def prepare(lab):
     on_writer(
         lab,
         "CREATE OR REPLACE TABLE numbers (id INT PRIMARY KEY)",
-        "CREATE OR REPLACE TABLE keyless (v INT) SELECT seq v FROM seq_1_to_2000",
-        "CREATE OR REPLACE TABLE altered (id INT PRIMARY KEY, pad TEXT) SELECT seq id, REPEAT('x', 2000) pad FROM seq_1_to_800",
+        "DROP TABLE IF EXISTS keyless, altered",
+        "CREATE TABLE keyless (v INT) SELECT seq v FROM seq_1_to_2000",
+        "CREATE TABLE altered (id INT PRIMARY KEY, pad TEXT) SELECT seq id, REPEAT('x', 2000) pad FROM seq_1_to_800",
     )
 
 

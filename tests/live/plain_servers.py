@@ -136,6 +136,10 @@ class Servers:
         """Return the path of a server's socket in the container."""
         return f"{_SHARED}/{number}.socket"
 
+    def local_socket(self, number: int) -> str:
+        """Return the path of a server's socket on this computer."""
+        return str(self._shared / f"{number}.socket")
+
     @property
     def exec_prefix(self) -> list[str]:
         """The command that runs a program in the container."""
@@ -155,7 +159,7 @@ class Servers:
             "use_unicode": False,
             "read_timeout": STATEMENT_S,
         }
-        return pymysql.connect(unix_socket=str(self._shared / f"{number}.socket"), user=user, **defaults | options)
+        return pymysql.connect(unix_socket=self.local_socket(number), user=user, **defaults | options)
 
     def accepts_connections(self, number: int) -> bool:
         try:

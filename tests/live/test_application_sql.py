@@ -286,6 +286,7 @@ def test_only_a_querys_own_statements_lose_their_engine(lab):
         assert run(query) == run("CREATE TEMPORARY TABLE t (a INT); ALTER TABLE t ENGINE=Aria") == ()
         assert "ENGINE=Aria" in run("SHOW CREATE TABLE t")[0][1]
     assert everywhere(lab, "SELECT body FROM mysql.proc WHERE name = 'kept'") == body
+    assert not app(lab, "DROP PROCEDURE kept")
     engines = everywhere(
         lab, "SELECT ENGINE FROM information_schema.TABLES WHERE TABLE_NAME LIKE 'engine_' AND TABLE_SCHEMA = 'app'"
     )
@@ -517,12 +518,13 @@ def test_settings_that_only_the_writer_has_reach_the_other_members(lab):
     node = writer(lab)
     root(lab, node, "SET GLOBAL time_zone = '+08:00', GLOBAL innodb_strict_mode = OFF")
     try:
-        errors = app(
+        root(
             lab,
+            node,
             "CREATE TABLE hours (id INT PRIMARY KEY, at TIMESTAMP, hour INT AS (HOUR(at)) STORED) "
             "ROW_FORMAT=DYNAMIC KEY_BLOCK_SIZE=4",
-            "INSERT INTO hours (id, at) VALUES (1, '2026-01-01 03:00:00')",
         )
+        errors = app(lab, "INSERT INTO hours (id, at) VALUES (1, '2026-01-01 03:00:00')")
     finally:
         root(lab, node, "SET GLOBAL time_zone = DEFAULT, GLOBAL innodb_strict_mode = DEFAULT")
     assert not errors
@@ -586,9 +588,8 @@ def test_a_definition_that_differs_is_reported_until_it_is_repaired(lab):
 
 
 def test_rows_that_may_differ_are_reported_until_they_are_compared(lab):
-    assert not app(
-        lab, "CREATE TABLE keyless SELECT seq AS n FROM seq_1_to_3", "ALTER TABLE keyless ADD id SERIAL PRIMARY KEY"
-    )
+    assert not app(lab, "CREATE TABLE keyless SELECT seq AS n FROM seq_1_to_3")
+    root(lab, writer(lab), "ALTER TABLE keyless ADD id SERIAL PRIMARY KEY")
     until(lambda: findings(lab, "uncompared") == {node: ["app.keyless"] for node in NODES})
     lab.book("status").expect(1, "app.keyless")
     lab.book("verify").expect(0)

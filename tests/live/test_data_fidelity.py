@@ -8,7 +8,7 @@ import pymysql
 import pytest
 
 from .test_endpoint import inside
-from .writer import SQL, ask, connect
+from .writer import SQL, ask, connect, create_unreplicated
 
 pytestmark = pytest.mark.long
 NODE = "f1"
@@ -137,8 +137,7 @@ def test_verify_names_a_missing_definer(lab):
 
 
 def test_a_converted_table_keeps_its_auto_increment_counter(lab):
-    table = "ids (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=MyISAM AUTO_INCREMENT=1000"
-    ask(lab, NODE, f"EXECUTE IMMEDIATE 'CREATE TABLE {table}'")
+    create_unreplicated(lab, "ids", "(id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=MyISAM AUTO_INCREMENT=1000")
     lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(0)
     assert "ENGINE=InnoDB" in ask(lab, NODE, "SHOW CREATE TABLE ids")[0][1]
     assert ask(lab, NODE, "INSERT INTO ids VALUES () RETURNING id") == [(1000,)]

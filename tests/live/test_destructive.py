@@ -13,7 +13,7 @@ from swarmbook import consul, galera, open_book, provision, swarm
 from .conftest import BOUND_S, program, until
 from .production import repository
 from .test_library import readme_block
-from .writer import SQL, ask, written
+from .writer import SQL, ask, create_unreplicated, written
 
 NODES = ["x1", "x2"]
 DISK = "/dev/disk/by-id/lab-second-disk"
@@ -127,7 +127,7 @@ def test_removing_a_node_deletes_its_disk_and_keeps_every_commit(lab):
 
 def test_a_converted_table_keeps_its_rows(lab):
     engine = "SELECT ENGINE FROM information_schema.TABLES WHERE TABLE_NAME = 'old'"
-    ask(lab, "x1", "EXECUTE IMMEDIATE 'CREATE TABLE old (id INT PRIMARY KEY, v TEXT) ENGINE=MyISAM'")
+    create_unreplicated(lab, "old", "(id INT PRIMARY KEY, v TEXT) ENGINE=MyISAM")
     ask(lab, "x1", "INSERT INTO old VALUES (1, 'one'), (2, 'two')")
     assert ask(lab, "x1", engine) == [("MyISAM",)]
     lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(0)

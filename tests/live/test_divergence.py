@@ -14,7 +14,7 @@ from swarmbook.record.reader import read_record
 from swarmbook.state.cluster import Cluster
 
 from .conftest import Lab, until
-from .writer import SQL, Writer, ask
+from .writer import SQL, Writer, ask, create_unreplicated
 
 pytestmark = pytest.mark.long
 NODES = ["d1", "d2", "d3"]
@@ -143,11 +143,7 @@ def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
 
 def test_verify_names_a_system_versioned_table_that_is_not_replicated(lab: Lab) -> None:
     lab.ensure_built()
-    ask(
-        lab,
-        "d1",
-        "EXECUTE IMMEDIATE 'CREATE TABLE versioned (id INT PRIMARY KEY) ENGINE=MyISAM WITH SYSTEM VERSIONING'",
-    )
+    create_unreplicated(lab, "versioned", "(id INT PRIMARY KEY) ENGINE=MyISAM WITH SYSTEM VERSIONING")
     try:
         lab.book("verify").refused(1, "app.versioned (MyISAM)")
     finally:

@@ -466,9 +466,8 @@ def test_a_crash_during_a_schema_change_requires_an_operator_to_choose_a_member(
     """Galera marks the data unsafe during a schema change, but InnoDB still has the replication position."""
     lab.ensure_built()
     before = count_rows(lab)
-    as_root(
-        lab, "r1", "CREATE OR REPLACE TABLE app.slow (id INT PRIMARY KEY) SELECT seq AS id FROM app.seq_1_to_1000000"
-    )
+    ask(lab, "r1", "DROP TABLE IF EXISTS app.slow")
+    as_root(lab, "r1", "CREATE TABLE app.slow (id INT PRIMARY KEY) SELECT seq AS id FROM app.seq_1_to_1000000")
     until(lambda: all(as_root(lab, node, "SELECT COUNT(*) FROM app.slow") == "1000000" for node in NODES))
     alter = "ALTER TABLE app.slow ADD word CHAR(128) AS (SHA2(REPEAT(id, 500), 512)) STORED, ALGORITHM=COPY"
     lab.machine("r1").sh(f"docker exec -d {MEMBER} mariadb -e '{alter}'")
@@ -574,7 +573,8 @@ def test_the_last_member_serves_after_two_clean_stops_but_not_after_two_power_cu
     for left, node in (("2", "r3"), ("1", "r2")):
         lab.machine(node).sh("systemctl stop docker docker.socket")
         until(lambda left=left: size() == left)
-    ask(lab, "r1", "CREATE OR REPLACE TABLE app.second (id INT PRIMARY KEY) SELECT 1 AS id")
+    ask(lab, "r1", "DROP TABLE IF EXISTS app.second")
+    ask(lab, "r1", "CREATE TABLE app.second (id INT PRIMARY KEY) SELECT 1 AS id")
     assert ask(lab, "r1", "SELECT id FROM app.second") == [(1,)]
     until(lambda: lab.machine("r1").try_sh("docker node ls")[0] != 0, why="the swarm's last manager still takes orders")
     for node in ("r2", "r3"):

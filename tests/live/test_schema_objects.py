@@ -10,6 +10,7 @@ import pytest
 
 from .conftest import until
 from .test_endpoint import NODES, READER, WRITER, connect, inside, writer
+from .writer import create_unreplicated
 
 pytestmark = pytest.mark.long
 MAX_CONNECTIONS = 40
@@ -94,8 +95,7 @@ def test_outdated_time_zone_tables_are_reloaded_from_the_image(lab):
         ("CREATE TABLE t (id INT PRIMARY KEY) /*!50100 ENGINE = Aria */", "InnoDB"),
         ("CREATE TABLE t (id INT) ENGINE=MyISAM PARTITION BY HASH (id) (PARTITION p ENGINE = MyISAM)", "InnoDB"),
         ("CREATE TABLE t ENGINE=MyISAM SELECT 1 AS id FROM (SELECT 'Aria' AS engine) x WHERE engine = 'Aria'", "InnoDB"),
-        ("CREATE TABLE t (id INT PRIMARY KEY) ENGINE=MEMORY", "MEMORY"),
-        ("EXECUTE IMMEDIATE 'CREATE TABLE t (id INT PRIMARY KEY) ENGINE=MyISAM'", "MyISAM"),
+        ("CREATE TABLE t (id INT PRIMARY KEY) ENGINE=MEMORY", "InnoDB"),
     ],
 )  # fmt: skip
 def test_a_new_table_gets_the_expected_storage_engine(lab, statement, expected):
@@ -114,8 +114,9 @@ def test_the_query_rewriter_leaves_string_data_and_exempt_tables_unchanged(lab):
 
 
 def test_converting_an_existing_table_uses_the_writers_rows(lab):
-    table = "old (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT, n INT AS (LENGTH(v)) STORED, FULLTEXT (v)) ENGINE=Aria TRANSACTIONAL=1"
-    app(lab, f"EXECUTE IMMEDIATE 'CREATE TABLE {table}'", "INSERT INTO old (v) VALUES ('stranded')")
+    table = "(id INT AUTO_INCREMENT PRIMARY KEY, v TEXT, n INT AS (LENGTH(v)) STORED, FULLTEXT (v)) ENGINE=Aria TRANSACTIONAL=1"
+    create_unreplicated(lab, "old", table)
+    app(lab, "INSERT INTO old (v) VALUES ('stranded')")
     first = writer(lab)
     switch(lab)
     app(lab, "INSERT INTO old (id, v) SELECT seq, REPEAT('x', 1000) FROM seq_1_to_20000")
@@ -130,10 +131,11 @@ def test_converting_an_existing_table_uses_the_writers_rows(lab):
 
 
 def test_an_interrupted_conversion_continues_and_a_failed_one_changes_nothing(lab):
-    make = "EXECUTE IMMEDIATE 'CREATE TABLE {} ENGINE=MyISAM'".format
-    app(lab, make("half__unreplicated (id INT PRIMARY KEY)"), "INSERT INTO half__unreplicated VALUES (1), (2)")
+    create_unreplicated(lab, "half__unreplicated", "(id INT PRIMARY KEY) ENGINE=MyISAM")
+    app(lab, "INSERT INTO half__unreplicated VALUES (1), (2)")
     app(lab, "CREATE TABLE half__swarmbook (id INT PRIMARY KEY)", "INSERT INTO half__swarmbook VALUES (1)")
-    app(lab, make("odd (a INT, id INT AUTO_INCREMENT, PRIMARY KEY (a, id))"), "INSERT INTO odd (a) VALUES (7)")
+    create_unreplicated(lab, "odd", "(a INT, id INT AUTO_INCREMENT, PRIMARY KEY (a, id)) ENGINE=MyISAM")
+    app(lab, "INSERT INTO odd (a) VALUES (7)")
     lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(3, "1075")
     assert everywhere(lab, "SELECT SUM(id) FROM half") == "3"
     assert app(lab, "SHOW TABLES LIKE 'odd%'") == (("odd",),) and app(lab, "SELECT a FROM odd") == ((7,),)

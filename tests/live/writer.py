@@ -32,6 +32,13 @@ def ask(lab: Lab, node: str, query: str, *values: Any, at: int = SQL) -> list[tu
         return list(cursor.fetchall())
 
 
+def create_unreplicated(lab: Lab, name: str, definition: str) -> None:
+    """Create a table with another engine, as an earlier release allowed. Only the schema mysql still allows that."""
+    lab.book(
+        "sql", "--root", f"CREATE TABLE mysql.legacy {definition}; RENAME TABLE mysql.legacy TO app.{name}"
+    ).expect(0)
+
+
 class Writer:
     """Inserts numbered rows and records the acknowledged ones. A failed commit is retried once, on the next node.
 

@@ -11,7 +11,7 @@
     - galera.galera_sequences_transaction
 
 - page: docs/schema.md
-  quote: "`CREATE TABLE` uses InnoDB even if you specify MyISAM or Aria."
+  quote: "`CREATE TABLE` uses InnoDB even if you specify MyISAM, Aria, MEMORY or CSV."
   only_prefer_innodb: true
   tests:
     - galera.MDEV-22227

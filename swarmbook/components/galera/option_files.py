@@ -33,6 +33,7 @@ _MAX_TOTAL_BYTES = 64 << 10
 _LOAD_PLUGINS = sh(
     '--plugin-load-add=auth_ed25519 $([ "${GALERA_CORRECTIONS:-}" = no ] || echo --plugin-load-add=prefer_innodb)'
 )
+_TURNED_OFF = re.compile(r"""(loose[-_])?(skip|disable)[-_].*|.*=["']?(off|false|0)["']?""", re.IGNORECASE)
 _PLUGIN_OPTIONS = ("prefer_innodb", "force_binlog")
 #: These settings keep the members of a stock server equal.
 _STOCK_SERVER_SETTINGS = {
@@ -71,6 +72,11 @@ def custom_settings(params: Params) -> dict[str, str]:
             "mariadb_settings", [f"the settings are larger than {_MAX_TOTAL_BYTES >> 10} KiB in total"]
         )
     return settings
+
+
+def prefers_innodb(params: Params) -> bool:
+    """Tell whether new tables must use InnoDB, which they need not with ``prefer_innodb: OFF``."""
+    return not _TURNED_OFF.fullmatch(custom_settings(params).get("prefer_innodb", ""))
 
 
 def shared_settings(params: Params) -> dict[str, str]:

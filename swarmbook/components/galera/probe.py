@@ -138,6 +138,7 @@ class Galera:
         machines: The nodes' resources. Empty without automatic sizing.
         updating: Nodes on which an update has yet to stop the member's old container, as after an interrupted run.
         replacement: Whether a standby has taken over from this cluster.
+        deferral: Why the members must not get the refusals that an earlier release lacked; empty if they can.
     """
 
     members: Mapping[str, Member]
@@ -150,6 +151,7 @@ class Galera:
     machines: Mapping[str, Machine] = field(default_factory=dict)
     updating: frozenset[str] = frozenset()
     replacement: Replacement = field(default_factory=Replacement)
+    deferral: str = ""
 
     @property
     def about_to_restart(self) -> list[str]:

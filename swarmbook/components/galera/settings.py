@@ -1,12 +1,10 @@
 """The servers' settings, from the parameters and the operator's option files."""
 
-import re
-
 from swarmbook.agent.system_databases import VERIFY_SCHEMA
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.components.galera.exit_log import MAX_LOG_CHARS
-from swarmbook.components.galera.option_files import custom_settings, server_script, shared_settings
+from swarmbook.components.galera.option_files import prefers_innodb, server_script, shared_settings
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.components.galera.sizing import Sizes
 from swarmbook.params import Params
@@ -16,7 +14,6 @@ from swarmbook.ssh.hosts import Host
 #: The size at which a binary log is rotated.
 _MAX_BINLOG_SIZE = "64M"
 _SECONDS_PER_DAY = 86_400
-_TURNED_OFF = re.compile(r"""(loose[-_])?(skip|disable)[-_].*|.*=["']?(off|false|0)["']?""", re.IGNORECASE)
 #: Only the agent starts the replica. swarmbook's own schemas are not replicated from the source. Accounts are not
 #: filtered out, because in tests such a filter worked only on the member that runs the replica. Galera sends an account
 #: statement to the other members before the filter is evaluated.
@@ -76,10 +73,7 @@ def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = 
 def _stock_member_settings(params: Params) -> list[str]:
     # Two appliers can deadlock after a schema change.
     lines = ["wsrep_slave_threads=1"]
-    allows_other_engines = params.mariadb_unreplicated or _TURNED_OFF.fullmatch(
-        custom_settings(params).get("prefer_innodb", "")
-    )
-    if not allows_other_engines:
+    if prefers_innodb(params) and not params.mariadb_unreplicated:
         # Galera replicates the rows of no other engine.
         lines.append("enforce_storage_engine=InnoDB")
     return lines

@@ -26,6 +26,8 @@ from swarmbook.state.pki import KeyUsage, Purpose
 _DATA = "/var/lib/galera"
 #: Where phase 04 puts Consul's CA certificate for the clients on a node.
 _CONSUL_CA = "/etc/swarmbook/consul/public"
+#: The label of a service that has the refusals which an upgrade can defer. Its value comes from :func:`refusal_mode`.
+REFUSALS_LABEL = "swarmbook.refusals"
 
 
 @dataclass(frozen=True)
@@ -90,8 +92,18 @@ def member_secret_names(params: Params, node: str) -> frozenset[str]:
     return frozenset(_secret_base(member_name(params, node), target) for target in _PER_MEMBER_SECRETS)
 
 
+def refusal_mode(params: Params) -> str:
+    """Name the server's mode, because each mode refuses other statements."""
+    return "corrections" if params.mariadb_corrections else "stock"
+
+
 def build_stack(
-    book: Book, founder: str | None = None, configs: Iterable[str] = (), machines: Mapping[str, Machine] | None = None
+    book: Book,
+    founder: str | None = None,
+    configs: Iterable[str] = (),
+    machines: Mapping[str, Machine] | None = None,
+    *,
+    defer_refusals: bool = False,
 ) -> GaleraStack:
     """Build the services, secrets and configs for all members.
 
@@ -99,6 +111,7 @@ def build_stack(
         founder: The bootstrap node, or an empty string for none. Defaults to the first node.
         configs: The names of the swarm's existing configs.
         machines: The resources of the existing nodes, for automatic sizing.
+        defer_refusals: Allow the statements that existing objects need, as earlier releases did.
     """
     params = book.params
     cluster = book.params.mariadb_cluster_name
@@ -149,18 +162,20 @@ def build_stack(
             owner = cluster if target in shared else member
             names[target] = stack.secret_name(salt, _secret_base(owner, target), content)
             contents[names[target]] = content
-        services[name] = stack.with_spec_labels(
-            book.cluster.name,
-            _service(
-                params,
-                node=nodes[name],
-                image=image,
-                names=names,
-                settings=settings_name,
-                founding=founding if name == founder else "",
-                sizes=sizes,
-            ),
+        service = _service(
+            params,
+            node=nodes[name],
+            image=image,
+            names=names,
+            settings=settings_name,
+            founding=founding if name == founder else "",
+            sizes=sizes,
         )
+        if defer_refusals:
+            service["environment"]["GALERA_DEFER_REFUSALS"] = "yes"
+        services[name] = stack.with_spec_labels(book.cluster.name, service)
+        if not defer_refusals:
+            services[name]["deploy"]["labels"][REFUSALS_LABEL] = refusal_mode(params)
         externals[name] = tuple(names.values())
     rotating_cas = cas_in_rotation(book, Purpose.REPLICATION, Purpose.DATABASE)
     return GaleraStack(

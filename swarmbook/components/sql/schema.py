@@ -26,6 +26,9 @@ _COLLATION_QUERY = "SELECT DEFAULT_COLLATION_NAME FROM information_schema.SCHEMA
 TABLE_KINDS = ("TABLE", "VIEW", "SEQUENCE")
 #: The expressions of the columns that give the period of a row in a system-versioned table.
 PERIOD_EXPRESSIONS = ("ROW START", "ROW END")
+#: The end of a current row in a system-versioned table, in UTC, before and since MariaDB 11.5.
+OLD_END_OF_TIME = "2038-01-19 03:14:07.999999"
+_END_OF_TIME = "2106-02-07 06:28:15.999999"
 
 
 @dataclass(frozen=True, order=True)
@@ -157,7 +160,10 @@ def stored_rows(server: Server, table: SchemaObject) -> tuple[dict[str, Column],
     if table_type(server, table) != "SYSTEM VERSIONED":
         return columns, f"FROM {table.quoted}"
     if not any(column.expression in PERIOD_EXPRESSIONS for column in columns.values()):
-        columns |= {name: Column("timestamp(6)", name=name) for name in ("row_start", "row_end")}
+        columns |= {
+            name: Column("timestamp(6)", expression=expression, name=name)
+            for name, expression in zip(("row_start", "row_end"), PERIOD_EXPRESSIONS)
+        }
     return columns, f"FROM {table.quoted} FOR SYSTEM_TIME ALL"
 
 
@@ -178,6 +184,9 @@ def exact_value(column: Column) -> str:
     value = quote(column.name)
     if column.type.startswith(("float", "double")):
         value += " + 0e0"  # The server prints only six digits of a FLOAT.
+    if column.expression == "ROW END":
+        # A dump from an older server has the old date. A newer server would take such a row for history.
+        value = f"/*M!110500 REPLACE( */ {value} /*M!110500 , '{OLD_END_OF_TIME}', '{_END_OF_TIME}') */"
     return f"CAST({value} AS BINARY)"
 
 

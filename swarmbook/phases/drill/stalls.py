@@ -22,7 +22,8 @@ _SESSION_IDS_QUERY = "SELECT ID FROM information_schema.PROCESSLIST WHERE "
 @contextlib.contextmanager
 def _temporary_table(lab: DrillLab, rows: int) -> Iterator[None]:
     columns = "(id INT PRIMARY KEY, word CHAR(100)) SELECT seq AS id, REPEAT('x', 100) AS word"
-    lab.sql(lab.writer, f"CREATE OR REPLACE TABLE swarmbook_drill {columns} FROM seq_1_to_{rows}")
+    lab.sql(lab.writer, "DROP TABLE IF EXISTS swarmbook_drill")
+    lab.sql(lab.writer, f"CREATE TABLE swarmbook_drill {columns} FROM seq_1_to_{rows}")
     try:
         yield
     finally:

@@ -1,4 +1,4 @@
-"""Phase 07: convert MyISAM and Aria tables to InnoDB."""
+"""Phase 07: convert MyISAM, Aria, MEMORY and CSV tables to InnoDB."""
 
 from dataclasses import dataclass
 
@@ -19,6 +19,7 @@ from swarmbook.params import Params
 from swarmbook.phases.galera.tables import CONVERTED_SUFFIX, CONVERTING, ORIGINAL_SUFFIX, Table, unsafe_tables_probe
 from swarmbook.ssh.commands import Script, sh
 
+_CONVERTED_ENGINES = ("MyISAM", "Aria", "MEMORY", "CSV")
 _MAX_NAME_LENGTH = 64 - len(ORIGINAL_SUFFIX)
 # The table's rows differ between members, and ALTER TABLE would keep those differences. So one member's rows are copied
 # into a new table. The original table is renamed during the copy, so that the application gets an error instead of
@@ -90,7 +91,7 @@ def _convert_command(service: str, table: Table, counter: int) -> Script:
 
 
 class ConvertTables(Step[PendingConversions, Params]):
-    """Convert MyISAM and Aria tables to InnoDB if ``mariadb_convert_tables`` is set.
+    """Convert the unreplicated tables to InnoDB if ``mariadb_convert_tables`` is set.
 
     Each new table holds the writer's rows.
 
@@ -118,7 +119,7 @@ class ConvertTables(Step[PendingConversions, Params]):
                 tables = (
                     t
                     for t in candidates
-                    if t.engine in ("MyISAM", "Aria", CONVERTING) and not t.table.endswith(ORIGINAL_SUFFIX)
+                    if t.engine in (*_CONVERTED_ENGINES, CONVERTING) and not t.table.endswith(ORIGINAL_SUFFIX)
                 )
                 return PendingConversions(
                     {t.name: t for t in tables if t.name not in params.mariadb_unreplicated}, node

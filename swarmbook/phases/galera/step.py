@@ -36,6 +36,7 @@ from swarmbook.model.transcript import folded
 from swarmbook.params import Params
 from swarmbook.phases.galera.apply import MemberOperations
 from swarmbook.phases.galera.interim_certificates import load_interim_certificates
+from swarmbook.phases.galera.deferral import find_deferral
 from swarmbook.phases.galera.plan import consul_token_name, plan_galera, retired_secrets
 from swarmbook.phases.galera.states import show_state_timeline
 from swarmbook.ssh.commands import sh
@@ -105,10 +106,13 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             else {},
             updating=stopping_services(updating, tasks),
             replacement=observe_replacement(book),
+            deferral=find_deferral(book, services.values(), members),
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:
-        desired = build_stack(book, seen.bootstrap_node, seen.configs, seen.machines)
+        desired = build_stack(
+            book, seen.bootstrap_node, seen.configs, seen.machines, defer_refusals=bool(seen.deferral)
+        )
         if all(change.action is not Action.BOOTSTRAP for change in plan_galera(desired, seen)):
             return desired
         return replace(desired, scripts=initial_scripts(book.params.mariadb_init_scripts))

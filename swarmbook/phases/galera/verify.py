@@ -21,6 +21,12 @@ from swarmbook.components.galera.diverged import diverged_datadir_checks, diverg
 from swarmbook.components.galera.lost_names import find_lost_names, lost_name_checks, unchecked_name_checks
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
+from swarmbook.components.galera.refused_objects import (
+    check_programs,
+    check_time_columns,
+    refused_programs_probe,
+    time_columns_probe,
+)
 from swarmbook.components.galera.replication_source import replication_source_probe
 from swarmbook.components.galera.sequences import cached_sequences_probe, check_sequences
 from swarmbook.components.galera.sql import address_of, connect
@@ -174,6 +180,7 @@ def check_members(book: Book) -> CheckTable:
     rows.append(check_replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
     sequences = book.fleet[members[0]].ask(cached_sequences_probe(service_name(book.params, members[0])), quiet=True)
     rows.append(check_sequences(sequences))
+    rows += _refused_object_checks(book, members[0])
     definers = book.fleet[members[0]].ask(unsafe_definers_probe(service_name(book.params, members[0])), quiet=True)
     rows += definer_checks(definers, has_read_only_member=len(writers) < min(len(members), 2))
     rows += check_events(
@@ -195,6 +202,15 @@ def check_members(book: Book) -> CheckTable:
         "the members: the table below",
     )
     return _table_with_next_commands(rows + network)
+
+
+def _refused_object_checks(book: Book, node: str) -> list[Check]:
+    host = book.fleet[node]
+    service = service_name(book.params, node)
+    checks = [check_time_columns(host.ask(time_columns_probe(service), quiet=True))]
+    if book.params.mariadb_corrections:
+        checks.append(check_programs(host.ask(refused_programs_probe(service, book.params), quiet=True)))
+    return checks
 
 
 def _table_with_next_commands(rows: list[Check]) -> CheckTable:

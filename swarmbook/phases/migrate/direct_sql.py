@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from swarmbook.components.sql.rewrite import ID_VARIABLES
+from swarmbook.components.sql.schema import OLD_END_OF_TIME
 from swarmbook.components.sql.splitting import UnclearScript
 from swarmbook.components.sql.statements import DEFINER, STRING, TABLE, Statement, assignments, substitute
 from swarmbook.components.sql.transactions import Transactions, begins_or_commits, previous_result_in
@@ -93,12 +94,15 @@ class Outline:
         unsupported: Describes the first statement that only the stock client can run; empty if there is none.
         previous_result: Describes the first use of a value such as ROW_COUNT(); empty if there is none.
         largest_transaction: The bytes of the statements in the largest transaction.
+        has_old_history: Whether it may insert the current rows of a versioned table as MariaDB 10.11 dumps them.
     """
 
     statements: list[LoadStatement] = field(default_factory=list)
     unsupported: str = ""
     previous_result: str = ""
     largest_transaction: int = 0
+    has_old_history: bool = False
+    _inserts_history: bool = False
     _transactions: Transactions = field(default_factory=Transactions)
     _transaction_size: int = 0
     _shapes: set[tuple[str, str]] = field(default_factory=set)
@@ -115,6 +119,7 @@ class Outline:
             self._follow_transaction(entry)
         if _is_skipped(statement):
             return
+        self._follow_history(statement)
         if not self.previous_result and (name := previous_result_in(statement)):
             self.previous_result = f"{entry.label} uses {name}"
         if not _is_supported(statement):
@@ -122,6 +127,12 @@ class Outline:
             self.unsupported = self.unsupported or f"{entry.label} begins with {keyword!r}"
         elif example := self._example(entry):
             self.statements += direct_statements([example])
+
+    def _follow_history(self, statement: Statement) -> None:
+        if not statement.changes_rows:
+            self._inserts_history |= b"system_versioning_insert_history" in statement.data.lower()
+        elif self._inserts_history and OLD_END_OF_TIME.encode() in statement.data:
+            self.has_old_history = True
 
     def _follow_transaction(self, entry: LoadStatement) -> None:
         try:

@@ -165,6 +165,12 @@ def _direct_method(target: Target, file: ImportFile, reason: str) -> ImportMetho
             f"{contents.outline.unsupported}, which an import runs only on a temporary server; but {reason}",
             f"to run its statements on the cluster itself: swarmbook alter PARAMS --file {shell_quoted(file.path)}",
         )
+    if contents.outline.has_old_history and not target.server.value("SELECT VERSION()").startswith("10."):
+        raise invalid_dump_error(
+            file.path,
+            f"its history marks the current rows with a date in 2038, which only a temporary server converts; but {reason}",
+            "dump the tables with mariadb-dump --dump-history --update-history from MariaDB 11.8, and import that file",
+        )
     if contents.outline.ends_in_transaction:
         raise invalid_dump_error(file.path, UNCOMMITTED_END, EDIT_FILE)
     target.require_capacity(contents.size)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include "ambiguous_text.h"
 #include "grant_syntax.h"
+#include "zoned_columns.h"
 
 static int has_column(void *table, token name)
 {
@@ -38,6 +39,13 @@ int is_unreplicated(char *text, long length)
   query q = query_of(text, length);
   statement s = read_statement(&q, text);
   return find_unreplicated(&q, &s, 0) != NULL;
+}
+
+int is_zoned(char *text, long length)
+{
+  query q = query_of(text, length);
+  statement s = read_statement(&q, text);
+  return stores_zoned_column(&q, &s, &(zoned_table) {has_column, has_column, is(s.verb, "ALTER") ? text : NULL, 1});
 }
 
 int remove_waits(char *text, long length)
@@ -81,6 +89,7 @@ static const char *fragments[] = {
   "ALTER TABLE t ", "CREATE ", "EVENT ", "SET STATEMENT ", "FOR ", "ADD ", "ADD c INT DEFAULT ", "MODIFY ", "CHANGE ", "DROP ", "SERIAL ", "COLUMN ", "IF ", "DEFAULT ",
   "UUID", "RAND", "SCHEDULE ", "EVERY ", "PARTITION BY ", "SELECT ", "DISCARD ", "(", ")", ",", ".", "@", ";", "'", "\"", "`", "\\", "/*!",
   "/*", "*/", "#", "\n", "\xe9", "WAIT ", "1", "e", "+", "0x", "GRANT ALL ON t TO ", "ON ", "TO ", "IDENTIFIED ", "WITH ", "*",
+  "c TIMESTAMP ", "AS (", "c) STORED ",
 };
 
 /* Prints the number of findings. Each statement has its own allocation, so that the sanitizer sees any overrun. */
@@ -97,7 +106,7 @@ int main(int argc, char **argv)
     if (length && rand() % 4 == 0) length = rand() % length;
     text = memcpy(malloc(length), original, length);
     findings += !!effect(text, length) + schedule_differs(text, length) + is_unreplicated(text, length) + remove_waits(text, length);
-    findings += can_read(text, length) + is_cut(text, length) + (count_changed_logins(text, length) > 0);
+    findings += is_zoned(text, length) + can_read(text, length) + is_cut(text, length) + (count_changed_logins(text, length) > 0);
     free(text);
   }
   printf("%ld\n", findings);

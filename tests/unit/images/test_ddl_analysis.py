@@ -132,6 +132,25 @@ def test_statements_that_the_server_does_not_replicate_are_found(analyse, query,
 
 
 @pytest.mark.parametrize(
+    ("statement", "zoned"),
+    [
+        ("CREATE TABLE t (day DATE AS (DATE(`at`)) PERSISTENT, at TIMESTAMP(6))", True),
+        ("CREATE TABLE t (at TIMESTAMP, v DECIMAL(9, 2) AS (HOUR(at)), n INT AS (v) STORED)", True),
+        ("CREATE TABLE t (d DATETIME, at TIMESTAMP(3) AS (d) STORED)", True),
+        ("ALTER TABLE t ADD n INT AS (HOUR(old)) STORED", True),
+        ("ALTER TABLE t MODIFY old TIMESTAMP", True),
+        ("CREATE TABLE t (d DATETIME, n INT AS (UNIX_TIMESTAMP(d)) STORED)", True),
+        ("CREATE TABLE t (at TIMESTAMP, n INT AS (UNIX_TIMESTAMP(DATE(at))) STORED)", True),
+        ("CREATE TABLE t (at TIMESTAMP, n INT AS (at IS NULL) STORED, s CHAR(2) AS ('at') STORED)", False),
+        ("CREATE TABLE t (at TIMESTAMP, n INT AS (UNIX_TIMESTAMP(at)) STORED, v INT AS (HOUR(at)))", False),
+        ("CREATE TABLE t (`timestamp` TIMESTAMP, d DATE, n DATETIME AS (TIMESTAMP(d)) STORED)", False),
+    ],
+)
+def test_a_stored_column_that_depends_on_the_time_zone_is_found(analyse, statement, zoned):
+    assert analyse("is_zoned", statement) == zoned
+
+
+@pytest.mark.parametrize(
     ("statement", "logins"),
     [
         ("GRANT SELECT (a, b), INSERT ON db.to TO a@localhost, 'b'@'%', role WITH GRANT OPTION", 0),

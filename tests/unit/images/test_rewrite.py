@@ -43,11 +43,14 @@ def normalize_whitespace(query):
         ("CREATE TABLE t (a INT) /*!99997 ENGINE Aria */", "CREATE TABLE t (a INT) /*!99997 MIN_ROWS=0 */"),
         ("CREATE TABLE scratch (a INT) ENGINE=Aria", "CREATE TABLE scratch (a INT) MIN_ROWS=0"),
         ("/*M!999999 ' */ CREATE TABLE t (a INT) ENGINE=Aria", "/*M!999999 ' */ CREATE TABLE t (a INT) MIN_ROWS=0"),
-        ("SET STATEMENT sql_log_bin=0 FOR CREATE DEFINER=root VIEW v", "SET STATEMENT sql_notes =0 FOR CREATE VIEW v"),
+        (
+            "SET STATEMENT sql_log_bin=0 FOR CREATE DEFINER=root@h VIEW v",
+            "SET STATEMENT sql_notes =0 FOR CREATE VIEW v",
+        ),
         ("CREATE DEFINER=root@localhost VIEW v AS SELECT 1", "CREATE VIEW v AS SELECT 1"),
         ("CREATE OR REPLACE DEFINER = 'o''b' @ 10.0.0.1 EVENT e", "CREATE OR REPLACE EVENT e"),
         ("ALTER ALGORITHM=MERGE DEFINER=`a`@`%`VIEW v", "ALTER ALGORITHM=MERGE VIEW v"),
-        ("CREATE DEFINER=/* x */some_role PROCEDURE p() DO 1", "CREATE /* x */ PROCEDURE p() DO 1"),
+        ("CREATE DEFINER=/* x */some@one PROCEDURE p() DO 1", "CREATE /* x */ PROCEDURE p() DO 1"),
         (
             "/*!50003 CREATE*/ /*!50017 DEFINER=`root`@`localhost`*/ /*!50003 TRIGGER t */",
             "/*!50003 CREATE*/ /*!50017 */ /*!50003 TRIGGER t */",
@@ -70,6 +73,8 @@ def test_unreplicated_engines_and_foreign_definers_are_removed(rewrite, query, e
         "CREATE TEMPORARY TABLE t (a INT) ENGINE=MyISAM",
         "CREATE TABLE t AS SELECT engine = 'MyISAM' FROM u",
         "CREATE DEFINER=CURRENT_ROLE VIEW v AS SELECT definer = root",
+        "CREATE DEFINER=some_role VIEW v AS SELECT 1",
+        "CREATE TABLE t (a INT REFERENCES p (a) ON DELETE CASCADE) ENGINE=MyISAM ROW_FORMAT=FIXED",
         "CREATE SQL SECURITY DEFINER VIEW v AS SELECT 1",
         "CREATE DEFINER='root'@'a\\'b' VIEW v AS SELECT 1",
         "/*!80016 ' */ DO '; CREATE TABLE t (a INT) ENGINE=MyISAM'",
@@ -103,7 +108,7 @@ def test_strings_are_unchanged_in_other_modes_and_character_sets(rewrite, start,
     assert rewrite(query, **session) == query
 
 
-BAIT = ["; CREATE TABLE t (a INT) ENGINE=MyISAM", ";CREATE DEFINER=root VIEW v", " ENGINE=Aria ", "é"]
+BAIT = ["; CREATE TABLE t (a INT) ENGINE=MyISAM", ";CREATE DEFINER=root@h VIEW v", " ENGINE=Aria ", "é"]
 texts = st.lists(st.sampled_from([*BAIT, "'", '"', "`", "\\", "/*", "*/", "/*!", "#", "-- ", "\n", ")"])).map("".join)
 
 
@@ -137,7 +142,7 @@ TEMPLATES = [
     "UPDATE t SET engine = {} WHERE definer = {}",
     "CREATE TABLE t (a TEXT DEFAULT {}) COMMENT {} ENGINE=MyISAM",
     "CREATE TABLE t ENGINE=MyISAM SELECT {}, {}",
-    "CREATE DEFINER=root VIEW v AS SELECT {}, {}",
+    "CREATE DEFINER=root@h VIEW v AS SELECT {}, {}",
 ]
 values = st.builds("{} {}".format, st.just("") | comments, literals())
 

@@ -310,17 +310,41 @@ static inline int has_token(const query *q, token t, const char *word)
   return !ends_statement(t);
 }
 
-/*
-  Returns the reason for refusing a statement that has not been parsed yet, or NULL. local_ddl.h would stop these statements too, but
-  not under LOCK TABLES, and only after CREATE OR REPLACE has dropped the old table.
-*/
+/* Tells whether CREATE TABLE takes its rows from SELECT or VALUES. A partition has VALUES IN or VALUES LESS THAN. */
+static inline int has_query(const query *q, const statement *s)
+{
+  for (token t = s->object; !ends_statement(t); t = after(q, t))
+    if (is(t, "SELECT") || (is(t, "VALUES") && is(after(q, t), "("))) return 1;
+  return 0;
+}
+
+static inline int replaces_with_query(const query *q, const statement *s)
+{
+  token or = after(q, s->verb);
+  return is_statement(s, "CREATE", "TABLE") && is(or, "OR") && is(after(q, after(q, or)), "TABLE") && has_query(q, s);
+}
+
+/* The provider does not see the columns of CREATE TABLE ... SELECT, so it cannot check them: see zoned_columns.h. */
+static inline int selects_into_generated_column(const query *q, const statement *s)
+{
+  long depth = 0;
+  if (!is(after(q, s->verb), "TABLE") || !has_query(q, s)) return 0;
+  for (token t = s->object; !ends_statement(t) && !IS_ANY(t, "SELECT", "WITH"); t = after(q, t))
+    if ((depth += is(t, "(") - is(t, ")")) && is(t, "AS") && is(after(q, t), "(")) return 1;
+  return 0;
+}
+
+/* Returns the reason for refusing a statement on a table that would not reach the provider, or NULL. */
 static inline const char *find_unreplicated(const query *q, const statement *s, int is_administrator)
 {
   token partition;
   if (!is(s->object, "TABLE")) return NULL;
   if (is(s->verb, "ALTER") && !is_administrator && is(after(q, find_outer(q, s->object, "DISCARD")), "TABLESPACE"))
     return TABLESPACE_REFUSAL;
-  if (!is(s->verb, "CREATE") || q->version >= 110000) return NULL;
+  if (!is(s->verb, "CREATE")) return NULL;
+  if (!is_administrator && selects_into_generated_column(q, s))
+    return "they might compute a generated column differently. Use CREATE TABLE, and then INSERT ... SELECT";
+  if (q->version >= 110000) return NULL;
   partition = find_outer(q, s->object, "PARTITION");
   return is(after(q, partition), "BY") && has_token(q, partition, "SELECT") ? PARTITIONED_SELECT_REFUSAL : NULL;
 }

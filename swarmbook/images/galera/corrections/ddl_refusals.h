@@ -2,6 +2,8 @@
 #pragma once
 #include "ddl_change.h"
 #include "invalid_foreign_keys.h"
+#include "unreplicated_tables.h"
+#include "zoned_columns.h"
 
 /*
   DROP TRIGGER looks up its table before it is replicated. Another session may have renamed or dropped that table since.
@@ -64,6 +66,35 @@ static int caches_sequence(const query *q, const statement *s)
   return !is(size, "0");
 }
 
+/* If a table has a trigger, the server does not log the values that a default takes from a sequence. */
+static int joins_trigger_and_sequence(const change *c)
+{
+  const statement *s = &c->replicated;
+  table_name table = table_of_key(c, 1);
+  if (is_statement(s, "CREATE", "TRIGGER")) return count_entries(&table, "COLUMNS", "COLUMN_DEFAULT LIKE", "'%nextval(`%'") > 0;
+  if (!is_statement(s, "ALTER", "TABLE")) return 0;
+  return (has_token(&c->q, s->object, "NEXTVAL") || (has_token(&c->q, s->object, "NEXT") && has_token(&c->q, s->object, "FOR"))) && has_trigger(&table);
+}
+
+static int has_zoned_column(const change *c)
+{
+  table_name table = table_of_key(c, 1);
+  zoned_table columns = {is_timestamp, feeds_stored_column, IS_COMMAND(c, "alter_table") ? &table : NULL};
+  columns.has_primary_key = columns.table ? has_primary_key(&table) : has_token(&c->q, c->replicated.object, "PRIMARY");
+  return stores_zoned_column(&c->q, &c->replicated, &columns);
+}
+
+/* An administrator must be able to restore or copy an existing table of these kinds. verify reports them. */
+static const char *check_definition(const change *c)
+{
+  if (c->is_administrator) return NULL;
+  if (IS_COMMAND(c, "create_table", "alter_table") && has_zoned_column(c))
+    return "they could compute this column in another time zone. Use DATETIME without UNIX_TIMESTAMP, or fill the column in a trigger";
+  if (joins_trigger_and_sequence(c))
+    return "a sequence in a default is not replicated if the table has a trigger. Assign NEXTVAL in a BEFORE INSERT trigger instead";
+  return NULL;
+}
+
 /* Returns the reason for refusing a statement whatever the rows of its table, with the safe form, or NULL. */
 static const char *find_refusal(const change *c)
 {
@@ -86,6 +117,8 @@ static const char *find_refusal(const change *c)
     return "they cannot create a view without a definer, which a role's stored program does. Add DEFINER=CURRENT_ROLE";
   if (is_statement(s, "CREATE", "TABLE") && uses_another_engine(c))
     return "they ignore this session's default_storage_engine. Add ENGINE=InnoDB";
+  if (IS_COMMAND(c, "create_table", "alter_table") && creates_unreplicated_table(c))
+    return "they would not get this table's rows. Use ENGINE=InnoDB or a temporary table, or list it in mariadb_unreplicated";
   if (reads_utf8_differently(c->thd) && names_utf8(q, s))
     return "they ignore this session's old_mode when they read 'utf8'. Write utf8mb3 or utf8mb4";
   if (!is_replication_thread(c->thd) && caches_sequence(q, s))
@@ -94,7 +127,7 @@ static const char *find_refusal(const change *c)
     return "each would compute its own schedule. Use constants and NOW()";
   if (IS_ANY(s->object, "TABLE", "VIEW") && has_token(q, s->object, "?"))
     return "they would not get the parameters. Put the values into the statement";
-  return NULL;
+  return check_definition(c);
 }
 
 /* Classifies an ALTER TABLE statement. Returns the reason for refusing it, or NULL. */
@@ -105,11 +138,13 @@ static const char *check_rows(change *c)
   long rows;
   c->effect = effect_on_rows(&c->q, &c->replicated, &(altered_table) {has_column, has_counter, &table, has_insert_id});
   if (c->effect == DEPENDS_ON_ROW_ORDER && has_primary_key(&table)) c->effect = SAME_ROWS;
-  if (c->effect != DIFFERENT_ROWS) return NULL;
+  /* swarmbook alter is an administrator, and first compares the order of the members' rows. */
+  if (c->effect == SAME_ROWS || (c->effect != DIFFERENT_ROWS && c->is_administrator)) return NULL;
   rows = count_rows(c->thd, &table);
   if (rows == NO_ANSWER && !holds_table_locks(c->thd))
     return "each would compute its own values for any existing rows, and the table cannot be read now. Repeat the statement";
-  if (rows <= 0) return NULL;
+  if (rows <= 0 || (rows == 1 && c->effect == DEPENDS_ON_ROW_ORDER)) return NULL;
+  if (c->effect != DIFFERENT_ROWS) return "each could number or select the existing rows differently. Use swarmbook alter";
   return "each would compute its own values for the existing rows. Add the column without this default, fill it with UPDATE, "
          "and then use ALTER COLUMN ... SET DEFAULT. Or use swarmbook alter";
 }

@@ -17,11 +17,6 @@ typedef struct
   token following;  /* a comma, the beginning of the statement's options, or its end */
 } grantee;
 
-static inline int is_name(token t)
-{
-  return !is_empty(t) && (is_quote(*t.start) || in_word(*t.start));
-}
-
 /* Returns 0 if the statement has an unexpected form. */
 static inline int read_grant(const query *q, token verb, int is_role, grant *g)
 {

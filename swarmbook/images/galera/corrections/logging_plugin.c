@@ -58,7 +58,8 @@ static void on_write_lock(MYSQL_THD thd, const struct mysql_event_table *event)
 /* Runs whenever a statement locks, creates, alters or drops a table. */
 static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
 {
-  stop_local_ddl(thd, event);
+  stop_statement(thd, find_local_ddl(thd, event));
+  if (event->read_only) return;
   if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK) on_write_lock(thd, event);
   else keep_logging(thd);
   if (event->event_subclass == MYSQL_AUDIT_TABLE_CREATE) prepare_definition(thd, event->query_id);
@@ -71,6 +72,7 @@ static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *ev
   int ends = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS;
   if (begins || ends) keep_logging(thd);
   if (begins || ends) note_parser_settings(thd, event);
+  if (begins) check_parsed_statement(thd, event);
   /* A replication thread reports a statement only after it has run. */
   if (begins && thd_is_slave(thd)) reset_replica_settings(thd);
   if (event->event_subclass == MYSQL_AUDIT_GENERAL_RESULT) forget_earlier_fragments();
@@ -88,7 +90,7 @@ static void notify(MYSQL_THD thd, unsigned int event_class, const void *event)
 {
   static pthread_once_t first_event = PTHREAD_ONCE_INIT;
   int is_table_event = event_class == MYSQL_AUDIT_TABLE_CLASS;
-  if (is_table_event && ((const struct mysql_event_table *) event)->read_only) return;
+  if (is_table_event && ((const struct mysql_event_table *) event)->read_only && (!thd || thd_sql_command(thd) != SQLCOM_CREATE_TABLE)) return;
   if (!thd || !wsrep_on(thd) || wsrep_thd_is_applying(thd)) return;
   pthread_once(&first_event, correct_server_methods);
   if (is_table_event) on_table_event(thd, event);

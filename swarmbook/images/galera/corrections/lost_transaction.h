@@ -26,10 +26,14 @@ static inline void *client_state_of(MYSQL_THD thd)
   return find_member(thd, &client_state_methods[FIRST_METHOD], &index);
 }
 
+static inline int is_row_change(MYSQL_THD thd)
+{
+  return (sql_command_flags[thd_sql_command(thd)] & (CF_CHANGES_DATA | CF_AUTO_COMMIT_TRANS)) == CF_CHANGES_DATA;
+}
+
 /* Must be called when a statement locks a table for writing. By then, it has opened all its tables. */
 static inline void restart_lost_transaction(MYSQL_THD thd, unsigned long long query_id)
 {
-  int changes_rows = (sql_command_flags[thd_sql_command(thd)] & (CF_CHANGES_DATA | CF_AUTO_COMMIT_TRANS)) == CF_CHANGES_DATA;
-  int is_lost = changes_rows && wsrep_thd_is_local(thd) && wsrep_thd_transaction_id(thd) == NO_TRANSACTION;
+  int is_lost = is_row_change(thd) && wsrep_thd_is_local(thd) && wsrep_thd_transaction_id(thd) == NO_TRANSACTION;
   if (is_lost && client_state_of(thd)) start_galera_transaction(client_state_of(thd), &query_id);
 }

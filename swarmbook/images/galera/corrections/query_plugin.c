@@ -2,14 +2,14 @@
   The audit plugin prefer_innodb, which corrects a client's statements before the server parses and replicates them.
   docs/internals/decisions/applications.md explains why no server setting can do this.
 
-  - A table that asks for MyISAM or Aria, which Galera does not replicate, is created with the default engine.
+  - A table that asks for MyISAM, Aria, MEMORY or CSV, which Galera does not replicate, is created with the default engine.
   - A session cannot have its own default engine, which the other members would ignore.
   - A DEFINER clause is removed if the session may not choose a definer, so the object belongs to the session's account.
   - Such a session cannot change the schema of one member alone: wsrep_OSU_method=RSU becomes TOI.
-  - A query that begins with DDL which the server would not replicate is refused (see find_unreplicated).
+  - A query that begins with a statement in early_refusals.h is refused.
 */
-#include <stdlib.h>
 #include <mysqld_error.h>
+#include "early_refusals.h"
 #include "privileges.h"
 #include "query_rewrite.h"
 
@@ -82,7 +82,12 @@ static void correct_statement(MYSQL_THD thd, const struct mysql_event_general *e
   char *database = (char *) event->database.str;
   statement s = read_statement(&q, start);
   context session;
-  const char *refusal;
+  const char *refusal = start == current_query.start ? find_early_refusal(thd, &q, &s) : NULL;
+  if (refusal && !runs_only_here())
+  {
+    refuse(thd, refusal);
+    return;
+  }
   /* The server does not report where EXECUTE ends, so the statement after it is corrected now. */
   while (is(s.verb, "EXECUTE") && !q.ascii_trail_bytes)
   {
@@ -95,9 +100,7 @@ static void correct_statement(MYSQL_THD thd, const struct mysql_event_general *e
   if (is_empty(s.settings_end) && !IS_ANY(s.verb, "CREATE", "ALTER")) return;
   session = (context) {{database, database + event->database.length}, getenv("GALERA_UNREPLICATED"), may_set_definer(thd), names_temporary_table, thd};
   session.may_skip_logging = !is_empty(s.settings_end) && may_set_sql_log_bin(thd);
-  refusal = start == current_query.start ? find_unreplicated(&q, &s, session.may_set_definer) : NULL;
-  if (refusal && !runs_only_here()) refuse(thd, refusal);
-  else rewrite(&q, &session, &s);
+  rewrite(&q, &session, &s);
 }
 
 /* The server does not announce a query's later statements. It reports the text of the statement that has ended, up to its semicolon. */
@@ -134,7 +137,7 @@ static struct st_mysql_audit descriptor = {MYSQL_AUDIT_INTERFACE_VERSION, NULL, 
 
 maria_declare_plugin(prefer_innodb)
 {
-  MYSQL_AUDIT_PLUGIN, &descriptor, "prefer_innodb", "swarmbook", "Replaces MyISAM and Aria with InnoDB, and removes foreign definers",
+  MYSQL_AUDIT_PLUGIN, &descriptor, "prefer_innodb", "swarmbook", "Replaces unreplicated engines with InnoDB, and removes foreign definers",
   PLUGIN_LICENSE_GPL, init, deinit, 0x0104, NULL, NULL, "1.4", MariaDB_PLUGIN_MATURITY_STABLE
 }
 maria_declare_plugin_end;

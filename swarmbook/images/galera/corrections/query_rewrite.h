@@ -20,10 +20,19 @@ typedef struct
   int may_skip_logging;     /* the server denies sql_log_bin otherwise */
 } context;
 
-/* Tells whether the statement's table keeps its engine: a system table, a temporary table, or one in mariadb_unreplicated. */
-static inline int is_exempt(const query *q, const context *session, const statement *s)
+static const char *const replaced_engines[] = {"MyISAM", "Aria", "Maria", "MEMORY", "HEAP", "CSV", NULL};
+
+/* Tells whether a table is a system table, or is in mariadb_unreplicated. */
+static inline int may_keep_engine(const char *unreplicated, const table_name *table)
 {
   char entry[sizeof(table_name) + 2];
+  snprintf(entry, sizeof entry, ",%s.%s,", table->database, table->name);
+  return !strcasecmp(table->database, "mysql") || !strcasecmp(table->database, "sys") || (unreplicated && strstr(unreplicated, entry));
+}
+
+/* A temporary table also keeps its engine. */
+static inline int is_exempt(const query *q, const context *session, const statement *s)
+{
   table_name names;
   token database = session->database;
   token table = after(q, s->object);
@@ -34,30 +43,39 @@ static inline int is_exempt(const query *q, const context *session, const statem
     table = after(q, after(q, table));
   }
   table = unquoted(table);
-  if (IS_ANY(database, "mysql", "sys")) return 1;
   snprintf(names.database, sizeof names.database, "%.*s", (int) length_of(database), database.start);
   snprintf(names.name, sizeof names.name, "%.*s", (int) length_of(table), table.start);
   if (is(s->verb, "ALTER") && session->is_temporary(session->thd, &names)) return 1;
-  snprintf(entry, sizeof entry, ",%s.%s,", names.database, names.name);
-  return session->unreplicated && strstr(session->unreplicated, entry);
+  return may_keep_engine(session->unreplicated, &names);
 }
 
-/* If the table option that begins with `name` requires MyISAM or Aria, replaces it with an option that has no effect. */
-static inline void replace_option(const query *q, token name)
+static inline token value_of_option(const query *q, token name)
 {
-  token value;
+  return is(after(q, name), "=") ? after(q, after(q, name)) : after(q, name);
+}
+
+/* If the table option that begins with `name` requires another engine, replaces it with an option that has no effect. */
+static inline int replace_option(const query *q, token last, token name)
+{
+  token value = value_of_option(q, name);
   int needs_other_engine;
-  if (!IS_ANY(name, "ENGINE", "ROW_FORMAT", "TRANSACTIONAL")) return;
-  if (is(value = after(q, name), "=")) value = after(q, value);
-  if (is(name, "ENGINE")) needs_other_engine = IS_ANY(unquoted(value), "MyISAM", "Aria", "Maria");
+  if (is(name, "ENGINE")) needs_other_engine = is_any(unquoted(value), replaced_engines);
   else if (is(name, "ROW_FORMAT")) needs_other_engine = IS_ANY(value, "FIXED", "PAGE");
   else needs_other_engine = IS_ANY(value, "0", "1");
-  if (!needs_other_engine || memchr(name.start, '*', value.end - name.start)) return;
+  if (!needs_other_engine || is(last, "STORAGE") || memchr(name.start, '*', value.end - name.start)) return 0;
   memset(name.start, ' ', value.end - name.start);
   memcpy(name.start, NO_EFFECT, strlen(NO_EFFECT));
+  return 0;
 }
 
-static inline void replace_engine(const query *q, const statement *s)
+static inline int is_another_engine(const query *q, token last, token name)
+{
+  token value = unquoted(value_of_option(q, name));
+  return is(name, "ENGINE") && (is_any(value, replaced_engines) || IS_ANY(value, "MERGE", "MRG_MyISAM", "ARCHIVE", "BLACKHOLE"));
+}
+
+/* Calls `visit` for each table option that can depend on the engine, until it returns 1. Returns its last result. */
+static inline int visit_options(const query *q, const statement *s, int (*visit)(const query *q, token last, token name))
 {
   int has_partitions = 0;
   long depth = 0;
@@ -66,29 +84,41 @@ static inline void replace_engine(const query *q, const statement *s)
     depth += is(t, "(") - is(t, ")");
     has_partitions |= is(t, "PARTITION");
     /* Elsewhere, the names of the options are column names. */
-    if ((!depth || has_partitions) && !IS_ANY(last, "CHANGE", "COLUMN", "STORAGE")) replace_option(q, t);
+    if ((depth && !has_partitions) || IS_ANY(last, "CHANGE", "COLUMN")) continue;
+    if (IS_ANY(t, "ENGINE", "ROW_FORMAT", "TRANSACTIONAL") && visit(q, last, t)) return 1;
   }
+  return 0;
+}
+
+static inline int names_another_engine(const query *q, const statement *s)
+{
+  return visit_options(q, s, is_another_engine);
+}
+
+/* InnoDB would enforce a foreign key that the other engines ignore, so such a statement is left to be refused. */
+static inline void replace_engine(const query *q, const statement *s)
+{
+  if (!has_token(q, s->object, "REFERENCES") || !names_another_engine(q, s)) visit_options(q, s, replace_option);
 }
 
 /* Returns the end of the user name or host name that starts with `t`, or NULL if there is no such name. */
 static inline char *end_of_name(const query *q, token t)
 {
   char *p = t.end;
-  if (is_empty(t) || !(is_quote(*t.start) || in_word(*t.start))) return NULL;
+  if (!is_name(t)) return NULL;
   if (!is_quote(*t.start))
     while (p < q->end && (in_word(*p) || *p == '.')) p++;
   return p;
 }
 
-/* Removes the clause DEFINER = USER[@HOST]. */
+/* Removes the clause DEFINER = USER@HOST. A name without a host can be the session's role, which the server allows. */
 static inline void remove_definer(const query *q, token keyword)
 {
   token equals = after(q, keyword);
   token user = after(q, equals);
   char *end = end_of_name(q, user);
-  if (!is(equals, "=") || !end || IS_ANY(user, "CURRENT_USER", "CURRENT_ROLE")) return;
-  if (is(next(q, end), "@")) end = end_of_name(q, after(q, next(q, end)));
-  if (end) erase(q, (token) {keyword.start, end});
+  if (!is(equals, "=") || !end || !is(next(q, end), "@")) return;
+  if ((end = end_of_name(q, after(q, next(q, end))))) erase(q, (token) {keyword.start, end});
 }
 
 /* No event reaches logging_plugin.c before some DDL is logged, so the value of sql_log_bin is assigned to a harmless variable. */

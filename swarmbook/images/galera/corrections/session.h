@@ -3,6 +3,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 #include <mysql/plugin_audit.h>
 #include <mysql_version.h>
@@ -172,6 +173,12 @@ static inline query statement_ending_at(MYSQL_THD thd, char *end)
     .ascii_trail_bytes = has_ascii_trail_bytes(thd),
     .quoted_strings = !has_mode(thd, MODE_ANSI_QUOTES),
   };
+}
+
+/* Notebook 07 sets this variable while an existing stored program contains a statement that an earlier release allowed. */
+static inline int defers_refusals(void)
+{
+  return getenv("GALERA_DEFER_REFUSALS") != NULL;
 }
 
 /* Tells whether nothing will run a statement again: no other member, no standby and no point-in-time restore. */

@@ -33,6 +33,27 @@ static inline int has_counter(void *table, token except)
   return count_entries(table, "COLUMNS", "EXTRA LIKE '%auto_increment%' AND COLUMN_NAME <>", as_string(except.start, length_of(except)).text) != 0;
 }
 
+static inline int is_timestamp(void *table, token name)
+{
+  return count_entries(table, "COLUMNS", "DATA_TYPE = 'timestamp' AND COLUMN_NAME =", as_string(name.start, length_of(name)).text) > 0;
+}
+
+/* The server prints each column of an expression in backticks. */
+static inline int feeds_stored_column(void *table, token name)
+{
+  char use[sizeof(sql_name) + 100];
+  snprintf(use, sizeof use, "CONCAT('(?i)(?<!unix_timestamp[(])`\\\\Q', %s, '\\\\E`(?! is )')", as_string(name.start, length_of(name)).text);
+  return count_entries(table, "COLUMNS", "EXTRA LIKE 'STORED%' AND GENERATION_EXPRESSION RLIKE", use) > 0;
+}
+
+static inline int has_trigger(const table_name *table)
+{
+  question asked;
+  snprintf(asked.sql, sizeof asked.sql, "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = %s",
+           as_string(table->database, strlen(table->database)).text, as_string(table->name, strlen(table->name)).text);
+  return ask(&asked) > 0;
+}
+
 /* A unique key on NOT NULL columns also counts, because InnoDB orders the rows by it. */
 static inline int has_primary_key(const table_name *table)
 {

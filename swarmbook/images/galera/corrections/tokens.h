@@ -151,6 +151,11 @@ static inline int is_empty(token t)
   return t.start == t.end;
 }
 
+static inline int is_name(token t)
+{
+  return !is_empty(t) && (is_quote(*t.start) || in_word(*t.start));
+}
+
 /* Copies a name without its quotes, in which a doubled quote stands for itself. Returns 0 if it does not fit. */
 static inline int copy_unquoted(token t, char *name, size_t size)
 {

@@ -44,6 +44,8 @@ def find_permitted_failure(case, error, series):
     for reason, pattern in _REFUSED.items():
         if re.match(pattern, case.statement):
             return reason
+    if (case.session == LIMIT or "max_" in case.setting) and case.statement.startswith("SET PASSWORD"):
+        return "SET PASSWORD under a limit"
     if series == "10.11" and re.match(_REFUSED_IN_10_11, case.statement):
         return "a partitioned CREATE TABLE ... SELECT"
     if _names_temporary_table(case) and re.match(_REFUSED_ON_TEMPORARY_TABLE, case.statement):
