@@ -12,7 +12,7 @@ from .test_endpoint import NODES, WRITER, agent_status, container, inside, write
 from .writer import written
 
 pytestmark = pytest.mark.timeout(1800)
-OTHER_ENGINE = 1290
+OTHER_ENGINE = 4165
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +56,10 @@ def test_server_settings_keep_the_members_equal(lab):
         lab,
         "CREATE TABLE converted (id INT PRIMARY KEY, tag VARCHAR(9)) CHARSET latin1",
         "ALTER TABLE converted CONVERT TO CHARACTER SET utf8mb4",
-        "CREATE TABLE unreplicated (id INT PRIMARY KEY) ENGINE=MyISAM",
+        "CREATE TABLE unreplicated (id INT PRIMARY KEY)",
+        "CREATE OR REPLACE TABLE unreplicated (id INT PRIMARY KEY) ENGINE=MEMORY",
+        "INSERT INTO unreplicated VALUES (1)",
+        "DROP TABLE unreplicated",
         "BEGIN",
         "INSERT INTO converted (id) VALUES (1)",
         "INSERT INTO converted (id) SELECT 2 + seq % 4999 FROM seq_1_to_5000",
@@ -107,7 +110,7 @@ def test_a_myisam_table_is_converted(lab):
         "CREATE TABLE old_engine (id INT PRIMARY KEY) ENGINE=MyISAM ROW_FORMAT=FIXED; INSERT INTO old_engine VALUES (4)"
     )
     for node in NODES:
-        root(lab, node, f"SET wsrep_on = OFF, sql_log_bin = OFF, enforce_storage_engine = NULL; {create}")
+        root(lab, node, f"SET wsrep_on = OFF, sql_log_bin = OFF; {create}")
     lab.book("run", "--only", "07", mariadb_convert_tables=True).expect(0)
     assert not app(lab, "INSERT INTO old_engine VALUES (5)", "DROP TABLE old_engine__unreplicated")
     assert everywhere(lab, "SELECT SUM(id) FROM old_engine") == "9"

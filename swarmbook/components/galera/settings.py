@@ -46,12 +46,13 @@ def validate_settings(host: Host, image: str, option_file: str) -> None:
         )
 
 
-def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = None) -> str:
+def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = None, defer_refusals: bool = False) -> str:
     """Return the option file that each server includes in its generated configuration.
 
     Args:
         utf8mb4: Whether to default to utf8mb4, which MariaDB 10.11 does not do by itself.
         sizes: The member's automatic sizes. Explicit settings take precedence.
+        defer_refusals: Keep the existing tables of other engines writable on the stock server.
 
     Raises:
         UsageError: An option file cannot be read, or contains a setting that is not allowed.
@@ -63,19 +64,24 @@ def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = 
             lines[0] = f"innodb_buffer_pool_size={sizes.buffer_pool_mb}M"
         lines += [f"innodb_log_file_size={sizes.redo_log_mb}M", f"wsrep_slave_threads={sizes.applier_threads}"]
     if not params.mariadb_corrections:
-        lines += _stock_member_settings(params)
+        lines += _stock_member_settings(params, defer_refusals=defer_refusals)
     if utf8mb4 and not custom.keys() & {"character_set_server", "collation_server"}:
         lines.append("character_set_server=utf8mb4")
     lines += custom.values()
     return "[mariadbd]\n" + "".join(f"{line}\n" for line in lines)
 
 
-def _stock_member_settings(params: Params) -> list[str]:
+def allows_only_innodb(params: Params) -> bool:
+    """Tell whether the stock server refuses other engines, whose rows Galera does not replicate."""
+    return prefers_innodb(params) and not params.mariadb_unreplicated
+
+
+def _stock_member_settings(params: Params, *, defer_refusals: bool) -> list[str]:
     # Two appliers can deadlock after a schema change.
     lines = ["wsrep_slave_threads=1"]
-    if prefers_innodb(params) and not params.mariadb_unreplicated:
-        # Galera replicates the rows of no other engine.
-        lines.append("enforce_storage_engine=InnoDB")
+    if allows_only_innodb(params):
+        # enforce_storage_engine refuses CREATE OR REPLACE TABLE only after one member has dropped the old table.
+        lines.append("enforce_storage_engine=InnoDB" if defer_refusals else "wsrep_mode=DISALLOW_LOCAL_GTID")
     return lines
 
 

@@ -142,7 +142,7 @@ def build_stack(
         sizes = None
         if params.mariadb_sizing == "auto":
             sizes = sizes_for((machines or {}).get(name, Machine()), len({*params.nodes, *params.without}))
-        settings = settings_of(params, utf8mb4=not legacy, sizes=sizes)
+        settings = settings_of(params, utf8mb4=not legacy, sizes=sizes, defer_refusals=defer_refusals)
         settings_name = f"{cluster}-settings-{hashlib.sha256(settings.encode()).hexdigest()[: 10 if legacy else 12]}"
         all_settings[settings_name] = settings
         # The certificate has only the member's name, because a donor verifies the joiner by that name.

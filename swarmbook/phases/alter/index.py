@@ -111,6 +111,8 @@ def _replication_paused(target: Target, node: str) -> Iterator[None]:
     with ThreadPoolExecutor(1) as pool, target.connect(node) as pauser, target.connect(node) as holder:
         holder.rows("SET wsrep_on = OFF")
         holder.rows(f"BACKUP LOCK {_PAUSE_TABLE}")
+        # With DISALLOW_LOCAL_GTID, the stock server allows RSU only in a session that is not logged.
+        pauser.rows("SET sql_log_bin = OFF")
         pauser.rows("SET wsrep_OSU_method = RSU, lock_wait_timeout = %s", target.book.params.backup_timeout)
         session = pauser.value("SELECT CONNECTION_ID()")
         statement = pool.submit(pauser.rows, f"RENAME TABLE {_PAUSE_TABLE} TO {_PAUSE_TABLE}_2")

@@ -8,6 +8,8 @@ from swarmbook.base.codes import Code
 from swarmbook.components.galera import members, refused_objects
 from swarmbook.components.galera.refused_objects import check_programs, check_time_columns
 from swarmbook.components.galera.stack import REFUSALS_LABEL, build_stack
+from swarmbook.components.galera.settings import settings_of
+from swarmbook.components.galera.tables import Table
 from swarmbook.docker.types import Service
 from swarmbook.params import Params
 from swarmbook.phases.galera.deferral import find_deferral
@@ -99,3 +101,12 @@ def test_a_service_has_either_the_label_or_the_deferral(open_book, is_deferred):
     for service in build_stack(open_book("07"), defer_refusals=is_deferred).services.values():
         assert ("GALERA_DEFER_REFUSALS" in service["environment"]) == is_deferred
         assert (REFUSALS_LABEL in service["deploy"]["labels"]) != is_deferred
+
+
+def test_the_stock_server_keeps_an_existing_table_of_another_engine_writable():
+    params = Params(mariadb_corrections=False)
+    tables = (Table("app", "hits", "MEMORY"), Table("app", "keyless", "InnoDB"), Table("app", "t__unreplicated", "Aria"))
+    book = Mock(params=params, fleet={"sw1": Mock(ask=Mock(return_value=tables))})
+    services = [Service("id", "galera_sw1", {REFUSALS_LABEL: "corrections"}, "")]
+    assert find_deferral(book, services, {"sw1": Mock(synced=True)}).endswith("would stop writes to app.hits")
+    assert "wsrep_mode" not in settings_of(params, defer_refusals=True)

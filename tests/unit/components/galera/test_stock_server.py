@@ -31,7 +31,7 @@ def test_the_stock_server_gets_the_settings_that_keep_members_equal():
         "log_bin": "binlog",
         "sync_binlog": "1",
         "wsrep_slave_threads": "1",
-        "enforce_storage_engine": "InnoDB",
+        "wsrep_mode": "DISALLOW_LOCAL_GTID",
         "loose_character_set_collations": "",
         "automatic_sp_privileges": "OFF",
     }
@@ -55,7 +55,7 @@ def test_the_stock_server_always_has_binary_logs(corrections, given, days):
 )
 def test_a_cluster_that_allows_other_engines_keeps_them_on_the_stock_server(params, is_enforced):
     options = options_of(mariadb_corrections=False, **params)
-    assert ("enforce_storage_engine" in options) == is_enforced
+    assert ("wsrep_mode" in options) == is_enforced
     assert not [name for name in options if "prefer" in name]
 
 
