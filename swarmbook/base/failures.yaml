@@ -733,13 +733,15 @@ default-changed:
   test: tests/unit/components/galera/test_deployed_choices.py::test_a_cluster_of_an_older_release_keeps_its_writers_until_the_file_chooses
 
 members-differ:
-  title: The members have different schemas or rows
+  title: The members have different schemas, accounts or rows
   codes: [members-differ]
   means: Typically, a statement was run with `wsrep_on=OFF`, an older release converted a table's character set, or a client sent one of the statements that `docs/schema.md` lists.
   fix: |
     If `swarmbook status PARAMS` reports only that rows may differ, run `swarmbook verify PARAMS --deep`. Equal rows end the report, except for the history of a versioned table.
 
     If only a table's collation differs, convert the table again, as `docs/divergence.md` describes.
+
+    If only an account differs, drop it, and create it again with its grants.
 
     Otherwise, decide which member's version is correct. Save any rows that exist only on the incorrect member.
 

@@ -6,6 +6,8 @@ import pymysql
 import pytest
 from pymysql.constants import CLIENT
 
+from swarmbook.components.galera.digest_sql import STORED_ROWS_DIGEST
+from swarmbook.components.galera.digests import _ACCOUNT_DIGESTS_SQL
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.server import Server
 from swarmbook.docker.host_engine import ensure_engine
@@ -248,3 +250,29 @@ def test_an_existing_table_stays_writable_and_can_be_converted(cluster, engine):
         run(root, "DROP TABLE old__unreplicated")
     with connect(cluster, node=2) as reader:
         assert run(reader, "SELECT n FROM old") == ((b"7",),)
+
+
+def test_the_digests_of_accounts_differ_only_after_a_local_change(cluster):
+    def digests(node):
+        with connect(cluster, node=node) as root:
+            rows = [row for sql in _ACCOUNT_DIGESTS_SQL.split("//\n")[:-1] for (row,) in run(root, sql)]
+        return {row for row in rows if b'"digest"' in row}
+
+    with connect(cluster) as root:
+        run(root, "CREATE USER compared IDENTIFIED BY 'a'; CREATE ROLE part; GRANT part TO compared")
+        run(root, "CREATE PROCEDURE p() DO 1; GRANT EXECUTE ON PROCEDURE p TO compared")
+        run(root, "GRANT SELECT ON test.* TO compared; GRANT UPDATE (d), DELETE ON t TO compared")
+        run(root, "SET PASSWORD FOR compared = PASSWORD('b'); SET DEFAULT ROLE part FOR compared")
+        assert digests(1) == digests(2)
+        run(root, "SET wsrep_on = OFF; DELETE FROM mysql.db WHERE User = 'compared'; SET wsrep_on = ON")
+        (different,) = digests(1) - digests(2)
+        assert b"account compared@%" in different
+        run(root, "DROP USER compared; DROP ROLE part")
+
+
+def test_the_digest_of_a_table_covers_its_stored_columns(cluster):
+    with connect(cluster) as root:
+        run(root, "ALTER TABLE t ADD unstored INT AS (id) VIRTUAL")
+        run(root, f"BEGIN NOT ATOMIC FOR t IN (SELECT 'test' AS db, 't' AS name) DO {STORED_ROWS_DIGEST}; END FOR; END")
+        ((digest,),) = run(root, "SELECT @digest")
+    assert b"`day`" in digest and b"unstored" not in digest

@@ -19,6 +19,7 @@ from swarmbook.components.galera.digests import (
     MemberDigests,
     are_comparable,
     members_of,
+    read_accounts,
     read_contents,
     read_schemas,
 )
@@ -182,6 +183,11 @@ def _compare(book: Book, name: str, read: Reader) -> list[Check]:
 def compare_schemas(book: Book) -> list[Check]:
     """Check that all members define the same databases, tables, views, sequences, triggers, routines and events."""
     return _compare(book, "schema", lambda _: read_schemas(members_of(book)))
+
+
+def compare_accounts(book: Book) -> list[Check]:
+    """Check that all members have the same accounts, roles and grants."""
+    return _compare(book, "accounts and grants", lambda _: read_accounts(members_of(book)))
 
 
 def compare_contents(book: Book, tables: Collection[str] = ()) -> list[Check]:

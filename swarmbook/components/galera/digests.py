@@ -17,7 +17,7 @@ from swarmbook.components.galera.digest_sql import (
     DDL_COUNT,
     HASH_64,
     QUOTED_TABLE,
-    ROWS_DIGEST,
+    STORED_ROWS_DIGEST,
     SESSION_SETTINGS,
     SYNC_WAIT,
 )
@@ -128,6 +128,30 @@ BEGIN NOT ATOMIC
 END//
 {_FINAL_DDL_COUNT}"""  # noqa: S608 - constants
 
+#: The grant tables, and their compared columns. The grantor, the times and the server's version differ between healthy
+#: members.
+_GRANT_COLUMNS = {
+    "mysql.global_priv": "JSON_NORMALIZE(JSON_REMOVE(Priv, '$.version_id', '$.password_last_changed'))",
+    "mysql.tables_priv": "Db, Table_name, Table_priv",
+    "mysql.columns_priv": "Db, Table_name, Column_name, Column_priv",
+    "mysql.procs_priv": "Db, Routine_name, Routine_type, Proc_priv",
+    "mysql.roles_mapping": "Role, Admin_option",
+    "mysql.db": "Db, Select_priv, Insert_priv, Update_priv, Delete_priv, Create_priv, Drop_priv, Grant_priv, References_priv, "
+    "Index_priv, Alter_priv, Create_tmp_table_priv, Lock_tables_priv, Create_view_priv, Show_view_priv, "
+    "Create_routine_priv, Alter_routine_priv, Execute_priv, Event_priv, Trigger_priv, Delete_history_priv",
+}
+_GRANT_HASHES = " UNION ALL ".join(
+    f"SELECT User, Host, {HASH_64.format(f"CONCAT_WS(0x00, '{table}', {columns})")} AS hash FROM {table}"  # noqa: S608 - constants
+    for table, columns in _GRANT_COLUMNS.items()
+)
+_CHANGE_COUNT = f"""{DDL_COUNT} + (SELECT CAST(SUM(VARIABLE_VALUE) AS UNSIGNED) FROM information_schema.GLOBAL_STATUS
+  WHERE VARIABLE_NAME REGEXP '^COM_(GRANT|REVOKE)')"""  # noqa: S608 - constants
+_ACCOUNT_DIGESTS_SQL = f"""SELECT JSON_ARRAY('before', {_CHANGE_COUNT})//
+{SYNC_WAIT}SELECT JSON_ARRAY('digest', CONCAT('account ', User, '@', Host), CONCAT(SUM(hash))) FROM ({_GRANT_HASHES}) parts
+  GROUP BY User, Host//
+{SYNC_WAIT}SELECT JSON_ARRAY('after', {_CHANGE_COUNT})//
+"""  # noqa: S608 - constants
+
 _CHECKSUMMED_TABLES = (
     "information_schema.TABLES WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND "
     + holds_data_sql("TABLE_SCHEMA")
@@ -143,7 +167,7 @@ _GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {D
             FROM {_CHECKSUMMED_TABLES}
             HAVING IF(@selected = '', CRC32(object) % @batches = @batch, FIND_IN_SET(object, @selected))) DO
     SET @start = CONCAT('SELECT JSON_ARRAY(''digest'', _utf8mb4 0x', t.object, ', ');
-    {ROWS_DIGEST};
+    {STORED_ROWS_DIGEST};
     SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {QUOTED_TABLE},
       ' WHERE @@in_transaction HAVING @@in_transaction// ROLLBACK TO unlocked//');
   END FOR;
@@ -285,6 +309,11 @@ def members_of(book: Book) -> dict[str, Server]:
 def read_schemas(servers: Mapping[str, Server]) -> dict[str, MemberDigests]:
     """Read a digest of every object's definition on every server."""
     return fan_out(lambda server: server.parse(server.query(_SCHEMA_DIGESTS_SQL)), servers, len(servers))
+
+
+def read_accounts(servers: Mapping[str, Server]) -> dict[str, MemberDigests]:
+    """Read a digest of every account's and role's login and grants on every server."""
+    return fan_out(lambda server: server.parse(server.query(_ACCOUNT_DIGESTS_SQL)), servers, len(servers))
 
 
 def read_contents(

@@ -14,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
 from swarmbook.components.galera.agents import agent_status_probe
-from swarmbook.components.galera.comparison import compare_contents, compare_schemas
+from swarmbook.components.galera.comparison import compare_accounts, compare_contents, compare_schemas
 from swarmbook.components.galera.counters import cache_counters
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
@@ -79,7 +79,7 @@ def _member_count(book: Book) -> int:
 
 @look(hosts=_member_count)
 def check_members(book: Book) -> CheckTable:
-    """Check every member's Galera state and TLS settings, compare the members' schemas, and report account drift.
+    """Check every member's Galera state and TLS settings, compare the members' schemas and grants, and report account drift.
 
     With ``verify_deep``, also compare the members' rows, and compare a standby with its source.
     """
@@ -173,6 +173,7 @@ def check_members(book: Book) -> CheckTable:
     # has already failed a check.
     if len(members) > 1 and all(report.status["wsrep_ready"] == "ON" for report in reports.values()):
         rows += compare_schemas(book)
+        rows += compare_accounts(book)
         if book.params.verify_deep:
             rows += compare_contents(book)
     tables = book.fleet[members[0]].ask(unsafe_tables_probe(service_name(book.params, members[0])))
