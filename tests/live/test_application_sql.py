@@ -469,7 +469,7 @@ def test_altering_another_accounts_view_makes_it_the_applications(lab):
 
 
 @pytest.mark.parametrize("form", ["{}", 'EXECUTE IMMEDIATE "{}"', "SET STATEMENT sql_mode = '' FOR {}"], ids=range(3))
-def test_an_account_can_grant_only_the_roles_that_it_administers(lab, form):
+def test_the_application_can_grant_no_role(lab, form):
     root(
         lab,
         NODES[0],
@@ -478,9 +478,9 @@ def test_an_account_can_grant_only_the_roles_that_it_administers(lab, form):
     root(lab, NODES[0], "GRANT inner_role TO outer_role WITH ADMIN OPTION; GRANT outer_role TO app")
     denied = ["GRANT mighty TO app", "REVOKE ADMIN OPTION FOR mighty FROM root@localhost", "GRANT PROXY ON app TO app"]
     assert app(lab, *map(form.format, denied)) == [REFUSED] * 3
-    assert not app(lab, form.format("GRANT `inner_role` TO app"))
+    assert app(lab, form.format("GRANT `inner_role` TO app")) == [REFUSED]
     roles = everywhere(lab, "SELECT Role FROM mysql.roles_mapping WHERE User = 'app' ORDER BY 1")
-    assert roles.split() == ["inner_role", "outer_role"]
+    assert roles.split() == ["outer_role"]
 
 
 def test_a_prepared_view_keeps_its_definer_in_every_execution(lab):

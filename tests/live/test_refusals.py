@@ -81,6 +81,7 @@ REFUSED = [
     ("app", "ALTER TABLE t MODIFY d TIMESTAMP NULL", "DATETIME", WAYS),
     ("app", "ALTER TABLE report ALTER id SET DEFAULT (NEXT VALUE FOR numbers)", "BEFORE INSERT", WAYS),
     ("app", "CREATE TRIGGER g AFTER INSERT ON numbered FOR EACH ROW DO 1", "BEFORE INSERT", ["direct", "prepared"]),
+    ("app", "GRANT SELECT ON test.* TO app@localhost", "mariadb_grants", WAYS),
     ("root", "DELETE FROM mysql.db", "REVOKE", WAYS),
     ("root", "UPDATE report, mysql.global_priv SET id = 2, Priv = '{}' WHERE User = 'app'", "REVOKE", WAYS),
     ("root", "UPDATE mysql.proc SET comment = 'changed'", "REVOKE", WAYS),
@@ -112,7 +113,7 @@ def running(docker_engine, series):
     image = IMAGE or ensure_image(ensure_engine(), recipe_of(Params(mariadb_version=series), "galera"))[0]
     with servers_of(docker_engine, image, corrections=True) as servers, servers.running(2, OPTIONS):
         with connect(servers) as root:
-            run(root, "CREATE USER app@localhost; GRANT ALL ON test.* TO app@localhost")
+            run(root, "CREATE USER app@localhost; GRANT ALL ON test.* TO app@localhost WITH GRANT OPTION")
             run(root, "GRANT SELECT ON mysql.help_topic TO app@localhost")
         yield servers
 

@@ -17,8 +17,8 @@ from swarmbook.components.galera.digest_sql import (
     DDL_COUNT,
     HASH_64,
     QUOTED_TABLE,
-    STORED_ROWS_DIGEST,
     SESSION_SETTINGS,
+    STORED_ROWS_DIGEST,
     SYNC_WAIT,
 )
 from swarmbook.components.galera.members import (

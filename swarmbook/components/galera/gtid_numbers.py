@@ -28,7 +28,9 @@ _WRITE_WITH_NUMBER = (
 #: The numbers to leave unused. Without a gap, the archive could appear to continue a backup that has recorded the
 #: outdated number. The gap is large, because the server refuses a number that concurrent commits have reached.
 _GAP = 100_000
-_FORGET_POSITION = "SET SESSION wsrep_on = OFF, sql_log_bin = OFF; DELETE FROM mysql.gtid_slave_pos WHERE domain_id = {domain}"
+_FORGET_POSITION = (
+    "SET SESSION wsrep_on = OFF, sql_log_bin = OFF; DELETE FROM mysql.gtid_slave_pos WHERE domain_id = {domain}"
+)
 
 
 def has_binary_log(book: Book, node: str) -> bool:

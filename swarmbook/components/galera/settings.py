@@ -46,7 +46,9 @@ def validate_settings(host: Host, image: str, option_file: str) -> None:
         )
 
 
-def settings_of(params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = None, defer_refusals: bool = False) -> str:
+def settings_of(
+    params: Params, *, utf8mb4: bool = False, sizes: Sizes | None = None, defer_refusals: bool = False
+) -> str:
     """Return the option file that each server includes in its generated configuration.
 
     Args:

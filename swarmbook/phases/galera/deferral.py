@@ -6,8 +6,8 @@ from swarmbook.book.book import Book
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.probe import Member
 from swarmbook.components.galera.refused_objects import format_objects, refused_programs_probe
-from swarmbook.components.galera.stack import REFUSALS_LABEL, refusal_mode
 from swarmbook.components.galera.settings import allows_only_innodb
+from swarmbook.components.galera.stack import REFUSALS_LABEL, refusal_mode
 from swarmbook.components.galera.tables import ORIGINAL_SUFFIX, unsafe_tables_probe
 from swarmbook.docker.types import Service
 
@@ -27,7 +27,7 @@ def find_deferral(book: Book, services: Collection[Service], members: Mapping[st
 
 
 def _dependent_objects(book: Book, node: str) -> Sequence[str] | None:
-    """The corrections refuse some statements of stored programs, and the stock server refuses writes to other engines."""
+    """Name the stored programs that the corrections would stop, or the writes that the stock server would."""
     service = service_name(book.params, node)
     if book.params.mariadb_corrections:
         return book.fleet[node].ask(refused_programs_probe(service, book.params), quiet=True)

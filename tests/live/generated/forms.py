@@ -58,6 +58,7 @@ _PARTS = {
         "COLLATION(CONVERT(s USING <charset>))", "COLLATION(_utf8mb4 'a')", "HEX(WEIGHT_STRING(s))", "s = 'A'",
     ],
     "stored_expression": ["<expression>"],
+    "engine": ["MyISAM", "Aria", "MEMORY", "CSV"],
     "wait": ["NOWAIT"],
     "column": [
         "<type>", "<type>", "<type> NOT NULL", "INT DEFAULT <i>", "VARCHAR(60) DEFAULT <text>",
@@ -171,11 +172,11 @@ _STATEMENTS = {
     # Only a query that begins with one of these can be refused. See docs/schema.md.
     "unreplicated": [
         "ALTER FUNCTION f1 <characteristic>", "ALTER PROCEDURE p1 COMMENT 'a'", "ALTER TABLE <t> DISCARD TABLESPACE",
-        "CREATE TABLE <new> (PRIMARY KEY (id)) <partitions> <select>",
+        "CREATE TABLE <new> (PRIMARY KEY (id)) <partitions> <select>", "CREATE OR REPLACE TABLE <new> <filled_table>",
+        "EXECUTE IMMEDIATE '<create> TABLE <new> (id INT NOT NULL) ENGINE = <engine>'",
     ],
     "write_row": ["INSERT INTO <t> <fields> VALUES <row>", "UPDATE <t> SET <assign> WHERE <where>"],
-    # Concurrent statements can make these differ between the members, as docs/schema.md describes: by changing the order
-    # of the rows, or by aborting CREATE OR REPLACE ... SELECT.
+    # Concurrent statements can change the order of the rows after the check of these statements.
     "lone_change": [
         "SET STATEMENT sql_big_selects = 1 FOR CREATE OR REPLACE TABLE <new> SELECT seq AS id FROM seq_1_to_3",
         "ALTER TABLE <t> ADD serial INT AUTO_INCREMENT UNIQUE, DROP IF EXISTS a", "ALTER IGNORE TABLE <t> ADD UNIQUE <index> (<c>)",
@@ -267,8 +268,8 @@ GRAMMARS = [_PARTS | _STATEMENTS | _REPORTS | features for features in (_CASCADE
 
 #: The forms of a batch that is also compared on standbys and replays. They add to those above, or replace them.
 COPY_FORMS = {
-    # A replica computes a stored column again, with its own settings.
-    "stored_expression": ["n + id", "CONCAT(s, 'é')", "YEAR(d)"],
+    # A replica computes a stored column again, with its own settings. Only those that use the time zone are refused.
+    "stored_expression": ["n + id", "CONCAT(s, 'é')", "YEAR(d)", "HOUR(ts)", "UNIX_TIMESTAMP(d)"],
     "stored_number": ["n * 7"],
     # With NOWAIT, InnoDB's background threads can make the statement fail on the standalone server.
     "wait": ["WAIT 60"],

@@ -67,22 +67,15 @@ int is_cut(char *text, long length)
   return has_half_comment(&q, (token) {text, q.end});
 }
 
-/* Returns the number of accounts whose login a grant of privileges changes, or -1 if the statement has an unexpected form. */
-int count_changed_logins(char *text, long length)
+/* Returns 1 for a grant on a routine, 0 for another grant of privileges, or -1 if the statement has an unexpected form. */
+int grants_on_routine(char *text, long length)
 {
   query q = query_of(text, length);
-  grantee account;
   grant g;
   char name[8];
-  int all = 0, with_credentials = 0;
   if (!read_grant(&q, next(&q, text), 0, &g)) return -1;
-  for (token t = g.first_grantee; !all || is(account.following, ","); t = after(&q, account.following), all++)
-  {
-    if (!read_grantee(&q, t, &account)) return -1;
-    copy_unquoted(account.user, name, sizeof name);
-    with_credentials += account.has_credentials;
-  }
-  return changes_logins(&q, account.following) ? all : with_credentials;
+  copy_unquoted(g.name, name, sizeof name);
+  return !is_empty(g.kind);
 }
 
 static const char *fragments[] = {
@@ -106,7 +99,7 @@ int main(int argc, char **argv)
     if (length && rand() % 4 == 0) length = rand() % length;
     text = memcpy(malloc(length), original, length);
     findings += !!effect(text, length) + schedule_differs(text, length) + is_unreplicated(text, length) + remove_waits(text, length);
-    findings += is_zoned(text, length) + can_read(text, length) + is_cut(text, length) + (count_changed_logins(text, length) > 0);
+    findings += is_zoned(text, length) + can_read(text, length) + is_cut(text, length) + (grants_on_routine(text, length) >= 0);
     free(text);
   }
   printf("%ld\n", findings);

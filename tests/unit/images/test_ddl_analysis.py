@@ -151,20 +151,18 @@ def test_a_stored_column_that_depends_on_the_time_zone_is_found(analyse, stateme
 
 
 @pytest.mark.parametrize(
-    ("statement", "logins"),
+    ("statement", "is_routine"),
     [
         ("GRANT SELECT (a, b), INSERT ON db.to TO a@localhost, 'b'@'%', role WITH GRANT OPTION", 0),
-        ("GRANT ALL ON TABLE t TO a@10.0.0.1 IDENTIFIED BY 'x, y', CURRENT_USER()", 1),
+        ("GRANT ALL ON TABLE t TO a@10.0.0.1 IDENTIFIED BY 'x, y', CURRENT_USER()", 0),
         ("GRANT EXECUTE ON PACKAGE BODY db.p TO a IDENTIFIED WITH ed25519 USING PASSWORD('x')", 1),
-        ("GRANT USAGE ON *.* TO a, b REQUIRE SSL", 2),
-        ("GRANT USAGE ON function TO a WITH GRANT OPTION MAX_USER_CONNECTIONS 1", 1),
-        ("GRANT USAGE ON *.* TO root@ IDENTIFIED BY 'x'", -1),
-        ("GRANT USAGE ON *.* TO root@ WITH MAX_USER_CONNECTIONS 1", -1),
+        ("GRANT EXECUTE ON PROCEDURE p TO a", 1),
+        ("GRANT USAGE ON function TO a WITH GRANT OPTION MAX_USER_CONNECTIONS 1", 0),
         ("GRANT USAGE ON .t TO a", -1),
     ],
 )
-def test_the_accounts_whose_login_a_grant_changes_are_found(analyse, statement, logins):
-    assert analyse("count_changed_logins", statement) == logins
+def test_a_grant_on_a_routine_is_found(analyse, statement, is_routine):
+    assert analyse("grants_on_routine", statement) == is_routine
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,8 @@
 #include "grant_syntax.h"
 #include "privileges.h"
 
-extern char opt_safe_user_create;
+/* With these global privileges, none of the server's later checks of a GRANT can fail. */
+#define GRANTOR_ACLS (SELECT_ACL | INSERT_ACL | UPDATE_ACL | REFERENCES_ACL | CREATE_USER_ACL)
 
 static sql_name name_as_string(const char *name)
 {
@@ -39,95 +40,12 @@ static int is_missing_routine(token kind, const table_name *routine)
   return ask(&asked) == 0;
 }
 
-static privileges column_privileges_named_by(token t)
+static const char *check_routine(const change *c, const grant *g)
 {
-  if (is(t, "ALL")) return SELECT_ACL | INSERT_ACL | UPDATE_ACL | REFERENCES_ACL;
-  if (is(t, "SELECT")) return SELECT_ACL;
-  if (is(t, "INSERT")) return INSERT_ACL;
-  if (is(t, "UPDATE")) return UPDATE_ACL;
-  return is(t, "REFERENCES") ? REFERENCES_ACL : 0;
-}
-
-/* Before it replicates a grant on a table, the server accepts a privilege on any of its columns. */
-static const char *check_columns(const change *c, const grant *g, const table_name *table)
-{
-  const char *denial = "this account lacks a privilege that it grants, which they would not check. Name only its own columns";
-  privileges missing = 0;
-  int columns = 0;
-  token last = g->first_privilege;
-  char column[MAX_NAME_BYTES + 1];
-  for (token t = last; !is_empty(t) && !is(t, "ON"); t = after(&c->q, t)) missing |= column_privileges_named_by(t);
-  if (!(missing &= ~privileges_on_table(c->thd, table))) return NULL;
-  for (token t = last, list = {NULL}; !is_empty(t) && !is(t, "ON"); last = t, t = after(&c->q, t))
-  {
-    if (IS_ANY(t, "(", ")")) list = t;
-    if (!is(list, "(") || !is_name(t)) continue;
-    if (!decode_name(c, t, column, sizeof column)) return check_unreadable(c);
-    if (missing & ~privileges_on_column(c->thd, table, column)) return denial;
-    columns++;
-  }
-  return columns ? NULL : denial;
-}
-
-static const char *check_object(const change *c, const grant *g)
-{
-  table_name object;
-  if (is(g->name, "*")) return NULL;
-  if (!decode_table(c, g->database, g->name, &object)) return check_unreadable(c);
-  if (is_empty(g->kind)) return check_columns(c, g, &object);
-  return is_missing_routine(g->kind, &object) ? "this routine does not exist. Create it first" : NULL;
-}
-
-static int may_create_accounts(MYSQL_THD thd)
-{
-  if (!opt_safe_user_create && has_privileges(thd, CREATE_USER_ACL, NULL)) return 1;
-  return has_table_privileges(thd, INSERT_ACL, &(table_name) {"mysql", "global_priv"});
-}
-
-/* GRANT also creates an account, or changes its login. */
-static const char *check_account(const change *c, const grantee *account, int changes_login)
-{
-  char user[MAX_ACCOUNT_BYTES + 1], host[MAX_ACCOUNT_BYTES + 1] = "%";
-  size_t length;
-  const char *own_user = thd_priv_user(c->thd, &length), *own_host = thd_priv_host(c->thd, &length);
-  int may_create = may_create_accounts(c->thd);
-  int may_change = !changes_login || has_privileges(c->thd, UPDATE_ACL, "mysql");
-  int may_be_role = is_empty(account->host) && !changes_login;
-  question asked;
-  if ((may_create && may_change) || (is(account->user, "CURRENT_USER") && *own_user)) return NULL;
-  if (!decode_name(c, account->user, user, sizeof user)) return check_unreadable(c);
-  if (!is_empty(unquoted(account->host)) && !decode_name(c, account->host, host, sizeof host)) return check_unreadable(c);
-  if (may_be_role && !strcasecmp(user, "PUBLIC")) strcpy(user, "PUBLIC");
-  if (*own_user && !strcmp(user, own_user) && !strcasecmp(host, own_host)) may_change = 1;
-  snprintf(asked.sql, sizeof asked.sql, "SELECT 1 FROM mysql.global_priv WHERE User = %s AND (Host = LOWER(%s) OR (%d AND Host = ''))",
-           name_as_string(user).text, name_as_string(host).text, may_be_role);
-  if (ask(&asked) == NO_ANSWER) return "the accounts cannot be read now. Repeat the statement";
-  if (!asked.rows) return may_create ? NULL : "this account cannot create an account, which they would not check. Check the name";
-  return may_change ? NULL : "this account cannot change another account's login, which they would not check. Grant only privileges";
-}
-
-static const char *check_grantees(const change *c, const grant *g, int is_role)
-{
-  grantee account;
-  const char *refusal = NULL;
-  token t = g->first_grantee;
-  int has_login_options;
-  do
-  {
-    if (!read_grantee(&c->q, t, &account)) return check_unreadable(c);
-    if (is(t, "CURRENT_USER") && is_role) return "a standby or a restore would use another account. Name the account";
-    t = after(&c->q, account.following);
-  } while (is(account.following, ","));
-  if (!is(c->replicated.verb, "GRANT")) return NULL;
-  has_login_options = changes_logins(&c->q, account.following);
-  t = g->first_grantee;
-  do
-  {
-    read_grantee(&c->q, t, &account);
-    refusal = check_account(c, &account, account.has_credentials || has_login_options);
-    t = after(&c->q, account.following);
-  } while (!refusal && is(account.following, ","));
-  return refusal;
+  table_name routine;
+  if (is_empty(g->kind) || is(g->name, "*")) return NULL;
+  if (!decode_table(c, g->database, g->name, &routine)) return check_unreadable(c);
+  return is_missing_routine(g->kind, &routine) ? "this routine does not exist. Create it first" : NULL;
 }
 
 /* The event can name only one account or role. The server has already chosen the admin of CREATE ROLE. */
@@ -143,16 +61,18 @@ static const char *check_grant(const change *c)
   const query *q = &c->q;
   token verb = c->replicated.verb;
   int is_role = IS_COMMAND(c, "grant_role", "revoke_role");
-  const char *refusal = NULL;
   char role[MAX_ACCOUNT_BYTES + 1];
   grant g;
   if (is(after(q, verb), "PROXY") && is(after(q, after(q, verb)), "ON")) return "they cannot apply the PROXY privilege. Use a role";
+  /* A GRANT can create an account, change a login, or extend a column's privilege. */
+  if (IS_COMMAND(c, "grant", "grant_role") && !has_privileges(c->thd, GRANTOR_ACLS, NULL))
+    return "they would not check what this account may grant. Use an account with all privileges, or mariadb_grants";
   if (!can_read(c) || !IS_ANY(verb, "GRANT", "REVOKE") || !read_grant(q, verb, is_role, &g)) return check_unreadable(c);
   if (is_role && !decode_name(c, g.first_privilege, role, sizeof role)) return check_unreadable(c);
   if (is_role && !may_grant_role(c->thd, role))
     return "this account has no ADMIN OPTION for a role of that name. Check the name, or use an account that has the option";
-  if (!is_role && is(verb, "GRANT")) refusal = check_object(c, &g);
-  return refusal ? refusal : check_grantees(c, &g, is_role);
+  if (is_role && has_token(q, verb, "CURRENT_USER")) return "a standby or a restore would use another account. Name the account";
+  return is(verb, "GRANT") ? check_routine(c, &g) : NULL;
 }
 
 /*

@@ -21,13 +21,6 @@ typedef struct { void *grants[3]; unsigned int version; privileges granted; void
 
 void fill_grant_info(MYSQL_THD thd, grant_info *info, const char *database, const char *table)
   __asm__("_Z31fill_effective_table_privilegesP3THDP13st_grant_infoPKcS4_");
-#if MYSQL_VERSION_ID < 110000
-privileges get_column_grant(MYSQL_THD thd, grant_info *info, const char *database, const char *table, const char *column)
-  __asm__("_Z16get_column_grantP3THDP13st_grant_infoPKcS4_S4_");
-#else
-privileges get_column_grant(MYSQL_THD thd, grant_info *info, const char *database, const char *table, const MYSQL_CONST_LEX_STRING *column)
-  __asm__("_Z16get_column_grantP3THDP13st_grant_infoPKcS4_RK16Lex_ident_column");
-#endif
 
 /* Without a database, only global privileges count. */
 static inline int has_privileges(MYSQL_THD thd, privileges required, const char *database)
@@ -51,11 +44,4 @@ static inline privileges privileges_on_table(MYSQL_THD thd, const table_name *ta
 static inline int has_table_privileges(MYSQL_THD thd, privileges required, const table_name *table)
 {
   return (privileges_on_table(thd, table) & required) == required;
-}
-
-static inline privileges privileges_on_column(MYSQL_THD thd, const table_name *table, const char *column)
-{
-  grant_info info = {{NULL}};
-  fill_grant_info(thd, &info, table->database, table->name);
-  return get_column_grant(thd, &info, table->database, table->name, NAME_ARGUMENT(column));
 }

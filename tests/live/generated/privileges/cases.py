@@ -177,7 +177,8 @@ def draw_case(rng):
     if session == LOCK and " DISCARD " in statement:
         return case.without("way")
     # See "Limits and locks" in docs/schema.md.
-    if session == LIMIT and re.match(r"SET (@a = 1, )?PASSWORD", statement):
+    is_first = case.way != "after another statement"
+    if session == LIMIT and re.match(r"SET @a = 1, PASSWORD" if is_first else r"SET (@a = 1, )?PASSWORD", statement):
         return case.without("session", "session_statement")
     return case
 

@@ -14,10 +14,13 @@ _NOT_LOCKED = 1100
 #: "Refused statements" in docs/schema.md, as far as the grammar has them and a standalone server can allow them.
 _REFUSED = {
     "ALTER PROCEDURE and ALTER FUNCTION": r"ALTER (PROCEDURE|FUNCTION) ",
+    "GRANT by an account without global privileges": r"GRANT ",
     "GRANT PROXY and REVOKE PROXY": r"(GRANT|REVOKE) PROXY ",
     "CURRENT_ROLE in a statement on accounts": r"(?!CREATE (OR REPLACE )?ROLE|.* DEFINER=).*\bCURRENT_ROLE\b",
     "a role for CURRENT_USER": r"(GRANT|REVOKE) (?!.* ON ).* (TO|FROM) .*\bCURRENT_USER\b",
     "SET PASSWORD with other assignments": r"SET (@a = 1, PASSWORD|PASSWORD .*, @a)",
+    "CREATE OR REPLACE TABLE ... SELECT": r"CREATE OR REPLACE TABLE .* SELECT ",
+    "a sequence in a default of a table with a trigger": r"ALTER TABLE .*\bchild .*DEFAULT \(?NEXT",
     "DISCARD TABLESPACE": r"ALTER TABLE \S+ DISCARD TABLESPACE",
 }
 _REFUSED_IN_10_11 = r"CREATE TABLE .* PARTITION BY .* SELECT "
@@ -25,7 +28,8 @@ _REFUSED_ON_TEMPORARY_TABLE = r"RENAME TABLE |.*\b(TRIGGER|PARTITION|SEQUENCE) "
 _WITHOUT_EFFECT = r"ANALYZE |REPAIR |CREATE .*\bEVENT .* AT '2001-"
 #: The comments with which a grant or a definer may count as unreadable.
 _UNCERTAIN_COMMENTS = ("control character", "other version", "nested")
-_FOREIGN_DEFINER = re.compile("|".join(map(re.escape, FOREIGN_DEFINERS)))
+#: A definer without a host can be a role, and is not removed.
+_FOREIGN_DEFINER = re.compile("|".join(re.escape(clause) for clause in FOREIGN_DEFINERS if "@" in clause))
 
 
 def find_permitted_failure(case, error, series):

@@ -7,8 +7,8 @@ import pytest
 from swarmbook.base.codes import Code
 from swarmbook.components.galera import members, refused_objects
 from swarmbook.components.galera.refused_objects import check_programs, check_time_columns
-from swarmbook.components.galera.stack import REFUSALS_LABEL, build_stack
 from swarmbook.components.galera.settings import settings_of
+from swarmbook.components.galera.stack import REFUSALS_LABEL, build_stack
 from swarmbook.components.galera.tables import Table
 from swarmbook.docker.types import Service
 from swarmbook.params import Params
@@ -105,7 +105,11 @@ def test_a_service_has_either_the_label_or_the_deferral(open_book, is_deferred):
 
 def test_the_stock_server_keeps_an_existing_table_of_another_engine_writable():
     params = Params(mariadb_corrections=False)
-    tables = (Table("app", "hits", "MEMORY"), Table("app", "keyless", "InnoDB"), Table("app", "t__unreplicated", "Aria"))
+    tables = (
+        Table("app", "hits", "MEMORY"),
+        Table("app", "keyless", "InnoDB"),
+        Table("app", "t__unreplicated", "Aria"),
+    )
     book = Mock(params=params, fleet={"sw1": Mock(ask=Mock(return_value=tables))})
     services = [Service("id", "galera_sw1", {REFUSALS_LABEL: "corrections"}, "")]
     assert find_deferral(book, services, {"sw1": Mock(synced=True)}).endswith("would stop writes to app.hits")
