@@ -35,8 +35,8 @@ from swarmbook.model.phases import PhaseId
 from swarmbook.model.transcript import folded
 from swarmbook.params import Params
 from swarmbook.phases.galera.apply import MemberOperations
-from swarmbook.phases.galera.interim_certificates import load_interim_certificates
 from swarmbook.phases.galera.deferral import find_deferral
+from swarmbook.phases.galera.interim_certificates import load_interim_certificates
 from swarmbook.phases.galera.plan import consul_token_name, plan_galera, retired_secrets
 from swarmbook.phases.galera.states import show_state_timeline
 from swarmbook.ssh.commands import sh
