@@ -8,9 +8,7 @@ from dataclasses import dataclass
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.members import query_probe
-from swarmbook.components.galera.option_files import prefers_innodb
 from swarmbook.model.checks import Check
-from swarmbook.params import Params
 from swarmbook.ssh.probe import Probe, line
 
 _MAX_LISTED = 10
@@ -27,7 +25,8 @@ _PROGRAMS_QUERY = f"""SELECT JSON_ARRAY(CONCAT(LOWER(kind), ' ', db, '.', name))
   SELECT ROUTINE_TYPE kind, ROUTINE_SCHEMA db, ROUTINE_NAME name, ROUTINE_DEFINITION body FROM information_schema.ROUTINES
   UNION ALL SELECT 'EVENT', EVENT_SCHEMA, EVENT_NAME, EVENT_DEFINITION FROM information_schema.EVENTS
   UNION ALL SELECT 'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_STATEMENT FROM information_schema.TRIGGERS
-) programs WHERE {holds_data_sql("db")} AND body RLIKE _utf8mb3 x'{{pattern}}' ORDER BY 1"""  # noqa: S608 - constants
+) programs WHERE {holds_data_sql("db")} AND (body RLIKE _utf8mb3 x'{{always}}' OR body RLIKE _utf8mb3 x'{{engine}}' AND NOT EXISTS
+  (SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'DISABLED')) ORDER BY 1"""  # noqa: S608 - constants
 
 # The server describes the period of a system-versioned table as generated columns too.
 _IS_GENERATED = "GENERATION_EXPRESSION NOT IN ('ROW START', 'ROW END')"
@@ -61,14 +60,14 @@ class TimeColumn:
     affects_appliers: bool
 
 
-def refused_programs_probe(service: str, params: Params) -> Probe[tuple[str, ...] | None]:
+def refused_programs_probe(service: str, unreplicated: Iterable[str]) -> Probe[tuple[str, ...] | None]:
     """Build a probe for the stored programs that contain a refused statement. It returns None if the member is down."""
-    patterns = [_REPLACED_TABLE, _SYSTEM_TABLE_WRITE]
-    if prefers_innodb(params):
-        listed = "|".join(re.escape(name.partition(".")[2]) for name in params.mariadb_unreplicated)
-        patterns.append(_OTHER_ENGINE.format(listed=listed or "(?!)"))
-    pattern = f"(?i){'|'.join(patterns)}"
-    return query_probe(service, _PROGRAMS_QUERY.format(pattern=pattern.encode().hex()), lambda name: line(str(name)))
+    listed = "|".join(re.escape(name.partition(".")[2]) for name in unreplicated)
+    query = _PROGRAMS_QUERY.format(
+        always=f"(?i){_REPLACED_TABLE}|{_SYSTEM_TABLE_WRITE}".encode().hex(),
+        engine=f"(?i){_OTHER_ENGINE.format(listed=listed or '(?!)')}".encode().hex(),
+    )
+    return query_probe(service, query, lambda name: line(str(name)))
 
 
 def time_columns_probe(service: str) -> Probe[tuple[TimeColumn, ...] | None]:

@@ -8,8 +8,8 @@ from swarmbook.components.galera.probe import Member
 from swarmbook.components.galera.refused_objects import format_objects, refused_programs_probe
 from swarmbook.components.galera.settings import allows_only_innodb
 from swarmbook.components.galera.stack import REFUSALS_LABEL, refusal_mode
-from swarmbook.components.galera.tables import ORIGINAL_SUFFIX, unsafe_tables_probe
 from swarmbook.docker.types import Service
+from swarmbook.phases.galera.tables import ORIGINAL_SUFFIX, unsafe_tables_probe
 
 
 def find_deferral(book: Book, services: Collection[Service], members: Mapping[str, Member]) -> str:
@@ -30,7 +30,7 @@ def _dependent_objects(book: Book, node: str) -> Sequence[str] | None:
     """Name the stored programs that the corrections would stop, or the writes that the stock server would."""
     service = service_name(book.params, node)
     if book.params.mariadb_corrections:
-        return book.fleet[node].ask(refused_programs_probe(service, book.params), quiet=True)
+        return book.fleet[node].ask(refused_programs_probe(service, book.params.mariadb_unreplicated), quiet=True)
     tables = book.fleet[node].ask(unsafe_tables_probe(service), quiet=True)
     if tables is None:
         return None

@@ -181,7 +181,7 @@ def check_members(book: Book) -> CheckTable:
     rows.append(check_replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
     sequences = book.fleet[members[0]].ask(cached_sequences_probe(service_name(book.params, members[0])), quiet=True)
     rows.append(check_sequences(sequences))
-    rows += _refused_object_checks(book, members[0])
+    rows += _refused_object_checks(book, members[0], has_corrections=reports[members[0]].has_corrections)
     definers = book.fleet[members[0]].ask(unsafe_definers_probe(service_name(book.params, members[0])), quiet=True)
     rows += definer_checks(definers, has_read_only_member=len(writers) < min(len(members), 2))
     rows += check_events(
@@ -205,12 +205,14 @@ def check_members(book: Book) -> CheckTable:
     return _table_with_next_commands(rows + network)
 
 
-def _refused_object_checks(book: Book, node: str) -> list[Check]:
+def _refused_object_checks(book: Book, node: str, *, has_corrections: bool) -> list[Check]:
     host = book.fleet[node]
     service = service_name(book.params, node)
     checks = [check_time_columns(host.ask(time_columns_probe(service), quiet=True))]
-    if book.params.mariadb_corrections:
-        checks.append(check_programs(host.ask(refused_programs_probe(service, book.params), quiet=True)))
+    if has_corrections:
+        checks.append(
+            check_programs(host.ask(refused_programs_probe(service, book.params.mariadb_unreplicated), quiet=True))
+        )
     return checks
 
 

@@ -9,10 +9,10 @@ from swarmbook.components.galera import members, refused_objects
 from swarmbook.components.galera.refused_objects import check_programs, check_time_columns
 from swarmbook.components.galera.settings import settings_of
 from swarmbook.components.galera.stack import REFUSALS_LABEL, build_stack
-from swarmbook.components.galera.tables import Table
 from swarmbook.docker.types import Service
 from swarmbook.params import Params
 from swarmbook.phases.galera.deferral import find_deferral
+from swarmbook.phases.galera.tables import Table
 from tests.unit.mariadb import standalone_server
 
 PROGRAMS = {
@@ -56,15 +56,10 @@ def probes(server, monkeypatch):
 
 @pytest.mark.slow
 def test_only_the_programs_with_a_refused_statement_are_named(probes):
-    check = check_programs(probes.refused_programs_probe("galera_sw1", Params(mariadb_unreplicated=["app.cache"])))
+    check = check_programs(probes.refused_programs_probe("galera_sw1", ["app.cache"]))
     assert check.seen == "procedure app.memory, procedure app.replaces, procedure app.revokes"
     assert check.code is Code.REFUSED_PROGRAM
-    assert "procedure app.listed" in probes.refused_programs_probe("galera_sw1", Params())
-    any_engine = Params(mariadb_settings=["prefer_innodb=OFF"])
-    assert probes.refused_programs_probe("galera_sw1", any_engine) == (
-        "procedure app.replaces",
-        "procedure app.revokes",
-    )
+    assert "procedure app.listed" in probes.refused_programs_probe("galera_sw1", [])
 
 
 @pytest.mark.slow
