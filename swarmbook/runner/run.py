@@ -83,7 +83,7 @@ ADAPT_EXAMPLES: Extension[ExampleAdapter] = Extension("swarmbook.params.names:ad
 #: penalizes repeated attempts (PerSourcePenalties).
 _LOGIN_ERRORS = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_KEY_CHANGED, Code.KEY_GONE))
 #: Failures that leave the cluster working, and that no run can repair. The run fails, but later notebooks still run.
-_NON_BLOCKING_ERRORS = frozenset([Code.DIVERGED_DATA, Code.STANDBY_DIFFERS])
+_NON_BLOCKING_ERRORS = frozenset([Code.DIVERGED_DATA, Code.STANDBY_DIFFERS, Code.REFUSED_PROGRAM, Code.ZONED_COLUMN])
 
 
 class _StepListener:

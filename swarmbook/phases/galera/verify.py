@@ -60,6 +60,8 @@ _STATUS_VARIABLES = (
 )
 #: Seconds that an agent may take to make a Synced member writable, even under load.
 _WRITABLE_TIMEOUT_S = 30
+#: A run continues after an error with one of these codes, so they must not hide another failure.
+_NON_BLOCKING = (Code.DIVERGED_DATA, Code.REFUSED_PROGRAM, Code.ZONED_COLUMN)
 
 
 @dataclass(frozen=True)
@@ -221,9 +223,8 @@ def _table_with_next_commands(rows: list[Check]) -> CheckTable:
     commands = [f"swarmbook explain {code}" for code in codes]
     if Code.DIVERGED_DATA in codes:
         commands.append("swarmbook set-aside PARAMS")
-    # A run continues after an error with this code, so the code must not hide another failure.
-    if any(not row.ok and row.code is not Code.DIVERGED_DATA for row in rows):
-        rows = [replace(row, code=Code.CHECK_FAILED) if row.code is Code.DIVERGED_DATA else row for row in rows]
+    if any(not row.ok and row.code not in _NON_BLOCKING for row in rows):
+        rows = [replace(row, code=Code.CHECK_FAILED) if row.code in _NON_BLOCKING else row for row in rows]
     return CheckTable(rows, next="; then: ".join(commands))
 
 

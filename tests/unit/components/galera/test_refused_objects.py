@@ -6,13 +6,16 @@ import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.components.galera import members, refused_objects
-from swarmbook.components.galera.refused_objects import check_programs, check_time_columns
+from swarmbook.components.galera.refused_objects import TimeColumn, check_programs, check_time_columns
 from swarmbook.components.galera.settings import settings_of
 from swarmbook.components.galera.stack import REFUSALS_LABEL, build_stack
 from swarmbook.docker.types import Service
+from swarmbook.model.checks import equal
 from swarmbook.params import Params
 from swarmbook.phases.galera.deferral import find_deferral
 from swarmbook.phases.galera.tables import Table
+from swarmbook.phases.galera.verify import _table_with_next_commands
+from swarmbook.testing.errors import raises
 from tests.unit.mariadb import standalone_server
 
 PROGRAMS = {
@@ -67,6 +70,14 @@ def test_only_the_unsafe_columns_that_depend_on_the_time_zone_are_named(probes):
     check = check_time_columns(probes.time_columns_probe("galera_sw1"))
     assert check.seen == "app.keyless.day, app.zoned.day, app.zoned.through, app.zoned.converted, app.zoned.seconds"
     assert check.code is Code.ZONED_COLUMN
+
+
+@pytest.mark.parametrize(("state", "code"), [("Synced", Code.ZONED_COLUMN), ("Joining", Code.CHECK_FAILED)])
+def test_the_objects_do_not_hide_a_failure_that_stops_the_run(state, code):
+    column = TimeColumn("app.t", "at", "timestamp", "`d`", affects_appliers=True)
+    rows = [check_time_columns([column]), check_programs(["procedure app.p"]), equal("sw1", "state", "Synced", state)]
+    with raises(code):
+        _table_with_next_commands(rows).raise_for_failures("")
 
 
 def test_a_missing_answer_fails_the_checks():
