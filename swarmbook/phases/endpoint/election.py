@@ -118,7 +118,8 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
             )
         ]
         for node, agent in seen.items():
-            writer_state = "replica, read-only" if follows else "writer, writable"
+            # A source that its standby has replaced is read-only, and replicates nothing.
+            writer_state = f"{'replica' if agent.replica else 'reader'}, read-only" if follows else "writer, writable"
             expected = writer_state if node == writer else "reader, read-only"
             rows.append(
                 equal(

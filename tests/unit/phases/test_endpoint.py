@@ -206,3 +206,9 @@ def test_observe_waits_for_an_election_that_is_in_progress() -> None:
     assert elect.observe(book) == {"sw1": writer} and elect.plan(params, {"sw1": writer}) == []
     assert len(host.asked) == 3
     assert elect.observe(book) == {"sw1": writer} and len(host.asked) == 4, "one query is enough when the agents agree"
+
+
+def test_a_replaced_source_passes_the_election_only_while_it_is_read_only():
+    fenced = AgentStatus("c", reader=True, term=4, writer_is="galera-sw1", follows="replaced.by/far/galera")
+    assert all(check.ok for check in elect.verify(Params(), {"sw1": fenced}))
+    assert not all(check.ok for check in elect.verify(Params(), {"sw1": replace(fenced, read_only=False)}))
