@@ -91,6 +91,8 @@ _PROMOTED_PROBE = Probe(
 _RETRY_S = 30
 #: The number of consecutive failures at which `swarmbook status` fails. A member's restart can cause one.
 _REPORTED_FAILURES = 2
+#: The client's error for a wrong password, as after a standby has replicated its source's account.
+_ACCESS_DENIED = "ERROR 1045"
 
 
 class _MemberNotReady(WorldError):
@@ -316,6 +318,10 @@ class Scheduler:
         match state := self.ask(schedule.node, _STATE_PROBE):
             case [[writable, cluster_uuid], [_, "Synced" | "Donor/Desynced"]] if log := self._position():
                 pass
+            case [[answer]] if answer.startswith(_ACCESS_DENIED):
+                raise WorldError(
+                    "the member refuses the scheduler's login", seen=answer, next="swarmbook run PARAMS --only 11"
+                )
             case _:
                 raise _MemberNotReady(
                     "the member is not ready", seen=" ".join(map(" ".join, state)), next="swarmbook status PARAMS"

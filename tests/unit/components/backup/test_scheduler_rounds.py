@@ -189,3 +189,11 @@ def test_failed_uploads_are_reported_after_two_rounds_until_one_succeeds(home, m
         assert [bool(report_after_round()) for _ in range(3)] == [False, True, True]
     assert 'task="archive"} 3' in (home / "tasks.prom").read_text()
     assert report_after_round() == ""
+
+
+@pytest.mark.parametrize(("answer", "failures"), [("ERROR 1045 (28000): Access denied", 1), ("ERROR 2002 (HY000)", 0)])
+def test_a_refused_login_is_a_failure_but_a_stopped_member_is_not(home, monkeypatch, answer, failures):
+    member = SimulatedScheduler(Contents([backup()], [segment()]))
+    monkeypatch.setattr(member, "ask", lambda node, probe: [[answer]])
+    member._attempt("error", member._run_counted_round)
+    assert f'task="archive"}} {failures}' in (home / "tasks.prom").read_text()
