@@ -34,13 +34,16 @@
     - galera.galera_partitioned_tables
     - galera.galera_strict_require_innodb
     - galera.galera_strict_require_primary_key
+    - galera.galera_var_gtid_domain_id
     - galera.galera_var_replicate_aria_off
     - galera.galera_var_replicate_aria_on
     - galera.galera_var_replicate_myisam_off
     - galera.galera_var_replicate_myisam_on
     - galera.mariadb_tzinfo_to_sql
     - galera.mdev-22063
+    - galera.mdev-30013
     - galera.mdev-30653
+    - galera.mdev_10518
     - galera.tmp_space_usage
     - galera.wsrep_mode_strict_replication
 
@@ -70,3 +73,8 @@
   quote: "| `ALTER PROCEDURE` and `ALTER FUNCTION` | `CREATE OR REPLACE` |"
   tests:
     - galera.MW-416
+
+- page: docs/schema.md
+  quote: "`CREATE OR REPLACE TABLE ... SELECT` for a permanent table"
+  tests:
+    - wsrep.mdev_22681
