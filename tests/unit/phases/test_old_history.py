@@ -4,7 +4,9 @@ import pytest
 
 from swarmbook.phases.migrate.dump import scan_dump
 
-SETTING = "/*M!101100 SET @old=@@session.system_versioning_insert_history, @@session.system_versioning_insert_history=1 */;"
+SETTING = (
+    "/*M!101100 SET @old=@@session.system_versioning_insert_history, @@session.system_versioning_insert_history=1 */;"
+)
 
 
 @pytest.mark.parametrize(
