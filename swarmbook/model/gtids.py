@@ -17,6 +17,19 @@ def highest_seqno(gtids: str, domain: int) -> int:
     return max((int(count) for gtid_domain, count in _GTID.findall(gtids) if int(gtid_domain) == domain), default=0)
 
 
+def gtid_source(gtids: str, domain: int) -> str:
+    """Return the domain and the server with which a cluster numbers its own transactions.
+
+    The server equals the domain, unless binary logging was turned on while the cluster was running.
+
+    Example:
+        >>> gtid_source("7-1-12,9-9-3", 7), gtid_source("", 7)
+        ('7-1', '7-7')
+    """
+    sources = (match[0].rpartition("-")[0] for match in _GTID.finditer(gtids) if int(match[1]) == domain)
+    return next(sources, f"{domain}-{domain}")
+
+
 def replicated_gtids(gtids: str, source: str) -> str:
     """Return the highest GTID of each domain that a cluster has replicated from another cluster.
 

@@ -1,5 +1,8 @@
 """A cluster built by release 0.2.0 upgrades in place. test_released_production.py adds backups and monitoring."""
 
+from swarmbook.components.galera.replication_source import gtid_domain_id
+from swarmbook.params import Params
+
 from .releases import Release
 from .test_released_production import NODES, RELEASE, member_image
 from .writer import SQL, ask, written
@@ -24,4 +27,9 @@ def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path)
     lab.book("run").expect(0)
     query = "SELECT @@read_only, @@log_bin, @@global.wsrep_sync_wait, @@global.auto_increment_increment"
     assert sorted(ask(lab, node, query)[0] for node in NODES) == [(0, 1, 1, 1), *[(1, 1, 1, 1)] * (len(NODES) - 1)]
+    domain = gtid_domain_id(Params(cluster=lab.name))
+    assert {ask(lab, node, "SELECT @@gtid_binlog_pos")[0][0].partition("-")[0] for node in NODES} == {str(domain)}
+    lab.book("sql", "INSERT INTO kept VALUES (3); DROP TABLE kept").expect(0)
+    lab.book("restore", "--only", "app.kept", "--into", "app").expect(0)
+    assert ask(lab, "u2", "SELECT id FROM kept ORDER BY id") == [(1,), (2,), (3,)]
     lab.swarmbook("audit", str(first_run)).expect(0)

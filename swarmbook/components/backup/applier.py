@@ -43,7 +43,8 @@ def applier_options(folder: str) -> list[str]:
         f"--relay-log-index={folder}/{RELAY_INDEX}",
         f"--relay-log-info-file={folder}/relay.info",
         f"--master-info-file={folder}/master.info",
-        "--server-id=1",
+        # A replica skips events with its own ID. A cluster's ID is 1 or has five digits.
+        "--server-id=2",
         "--skip-log-bin",
         "--skip-slave-start",
         "--slave-parallel-threads=0",

@@ -242,6 +242,19 @@ def fingerprint_probe(member: Member, name: str, number: int) -> Probe[str]:
     )
 
 
+def gtids_at_probe(container: str, name: str, offset: int) -> Probe[str]:
+    """Build a probe for the GTID position at an offset in one of a member's binary logs."""
+    script = sh("q -e @{sql} </dev/null | as gtids", sql=f"SELECT BINLOG_GTID_POS('{name}', {offset:d})")
+
+    def read(facts: Facts) -> str:
+        gtids = "".join(facts["gtids"])
+        if not re.fullmatch("[0-9,-]{1,400}", gtids):
+            raise ValueError(f"invalid GTID position: {line(gtids)!r}")
+        return gtids
+
+    return Probe(_with_client(container, script), read)
+
+
 def logs_for_gap(logs: Sequence[Log], gap: Span) -> tuple[list[Log], Span]:
     """Choose the closed logs that cover a part of a gap, and return them with the numbers that they cover.
 

@@ -42,6 +42,7 @@ _METADATA_FILES = ("mariadb_backup_galera_info", "xtrabackup_galera_info", "mari
 _MAX_METADATA_BYTES = 64 << 10
 _POSITION_PATTERN = re.compile(r"([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}):([0-9]{1,19})(?:\s+([0-9,-]+))?\s*")
 _VERSION = re.compile(r"^server_version = ([A-Za-z0-9.+~:-]{1,80})", re.MULTILINE)
+_BINLOG_PATTERN = re.compile(r"^binlog_pos = filename '([A-Za-z0-9_.-]{1,80})', position '([0-9]{1,19})'", re.MULTILINE)
 _GTID_LIST_PATTERN = re.compile(r"^binlog_pos = .*GTID of the last change '([0-9,-]{1,400})'", re.MULTILINE)
 
 
@@ -60,6 +61,7 @@ class BackupInfo:
         seqno: The sequence number of its last transaction.
         gtid: Its GTID position, or empty if GTIDs are off.
         server: The server's version.
+        binlog: The binary log and the offset at which the backup ends, if binary logging is on.
     """
 
     size: int
@@ -68,6 +70,7 @@ class BackupInfo:
     seqno: int = -1
     gtid: str = ""
     server: str = ""
+    binlog: tuple[str, int] | None = None
 
     @property
     def position(self) -> str:
@@ -75,11 +78,14 @@ class BackupInfo:
         return f"{self.uuid}:{self.seqno}" if self.uuid else ""
 
 
-def copy_backup(run: Callable[[Sink], tuple[bool, str]], write: Sink, template: Snapshot) -> Snapshot:
+def copy_backup(
+    run: Callable[[Sink], tuple[bool, str]], write: Sink, template: Snapshot, gtids_at: Callable[[str, int], str]
+) -> Snapshot:
     """Validate a backup's stream while it is written, and return ``template`` with the finished backup's metadata.
 
     Args:
         run: Runs mariadb-backup with its output going to a sink. Returns whether it succeeded, and its error output.
+        gtids_at: Returns the GTID position at an offset in one of the member's binary logs.
 
     Raises:
         InvalidBackupStream: mariadb-backup failed, or its stream is damaged or truncated.
@@ -95,10 +101,18 @@ def copy_backup(run: Callable[[Sink], tuple[bool, str]], write: Sink, template: 
     if not ok or "completed OK!" not in output:
         raise InvalidBackupStream(f"mariadb-backup failed: {output.strip()[-1500:] or 'no output'}")
     info = reader.end()
+    gtid = info.gtid
+    # mariadb-backup omits GTIDs with another server ID than the member's. A cluster has such GTIDs if its binary logs
+    # were turned on while it was running.
+    domain, _, server = template.source.partition("-")
+    if domain != server and info.binlog:
+        own = [each for each in gtids_at(*info.binlog).split(",") if each.startswith(f"{domain}-")]
+        others = [each for each in gtid.split(",") if each and not each.startswith(f"{domain}-")]
+        gtid = ",".join(own + others)
     return replace(
         template,
         position=info.position,
-        gtid=info.gtid,
+        gtid=gtid,
         server=info.server,
         size=info.size,
         complete=True,
@@ -184,6 +198,7 @@ class Reader:
             seqno=int(position[2]) if position else -1,
             gtid=gtid or "",
             server=version[1] if version else "",
+            binlog=(binlog[1], int(binlog[2])) if (binlog := _BINLOG_PATTERN.search(info)) else None,
         )
 
     def _header_size(self) -> int:

@@ -42,6 +42,7 @@ from swarmbook.components.backup.logs import (
     Member,
     binlogs_probe,
     cluster_replicated_gtids,
+    gtids_at_probe,
     log_sizes_probe,
     position_probe,
 )
@@ -91,6 +92,8 @@ _PROMOTED_PROBE = Probe(
 _RETRY_S = 30
 #: The number of consecutive failures at which `swarmbook status` fails. A member's restart can cause one.
 _REPORTED_FAILURES = 2
+#: A scheduler that still needs a backup after this many has a fault that more backups will not cure.
+_MAX_BACKUPS_IN_A_ROW = 3
 #: The client's error for a wrong password, as after a standby has replicated its source's account.
 _ACCESS_DENIED = "ERROR 1045"
 
@@ -210,6 +213,8 @@ class Scheduler:
         self._requests: RoundRequests | None = None
         self._cleaned_for = ""
         self._failed_rounds = 0
+        #: The number of backups since a round last needed none.
+        self._backups_in_a_row = 0
         #: What makes the stored backups doubtful.
         self._damage = ""
         self._started_at = datetime.now(UTC)
@@ -364,6 +369,8 @@ class Scheduler:
         gap = bases[-1].gap if bases else None
         is_broken = gap is not None or (bool(bases) and self._was_promoted_since(bases[-1], members))
         needed = last is None or is_broken or (now - last.time).total_seconds() >= schedule.backup_s
+        if not needed:
+            self._backups_in_a_row = 0
         started = history_start(own_backups)
         tested = [at for at in contents.test_restore_times if started is None or at >= started]
         untested = last if last and restore_due(last, tested, now) else None
@@ -521,7 +528,10 @@ class Scheduler:
             replicated = cluster_replicated_gtids(members)
             metadata = replace(template, source=log.source, replicated_gtids=replicated, chain=chain.number)
             backup = copy_backup(
-                partial(self._stream, _BACKUP_COMMAND), self._within_reserve(write, contents), metadata
+                partial(self._stream, _BACKUP_COMMAND),
+                self._within_reserve(write, contents),
+                metadata,
+                lambda *at: self.ask(schedule.node, gtids_at_probe("", *at)),
             )
             return with_fingerprint(self.ask, schedule.node, member, backup)
 
@@ -534,6 +544,9 @@ class Scheduler:
                     self._storage.discard_failed_backup(error)
                 raise
         logging.info("backup complete at %s: %d bytes", result.position, result.size)
+        self._backups_in_a_row += 1
+        if self._backups_in_a_row >= _MAX_BACKUPS_IN_A_ROW:  # As a failure, this delays the next attempt.
+            raise WorldError("the new backups do not continue the archive", seen=f"GTID {result.gtid or 'none'}")
 
     def _within_reserve(self, write: Callable[[bytes], None], contents: Contents) -> Callable[[bytes], None]:
         """Return a sink that stops a backup before it takes the reserve of the node's disk."""

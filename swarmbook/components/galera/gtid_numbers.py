@@ -5,6 +5,8 @@ standby pair, its data or the other cluster can have a replica position with a h
 number as their own position, and a replica that asks for it would skip to the end of the binary log.
 """
 
+from collections.abc import Sequence
+
 from swarmbook.agent.replica import CREATE_TABLE
 from swarmbook.base.errors import WorldError
 from swarmbook.book.book import Book
@@ -36,6 +38,19 @@ _FORGET_POSITION = (
 def has_binary_log(book: Book, node: str) -> bool:
     """Tell whether a node's running member writes a binary log."""
     return _query(book, node, "SELECT @@log_bin") == ["1"]
+
+
+def set_domain_before_logging(book: Book, nodes: Sequence[str]) -> None:
+    """Give the cluster's GTID domain to serving members that are about to restart with binary logs.
+
+    A restarted member takes the domain from its donor or from its own last transaction, and not from its settings.
+    """
+    if not nodes or any(has_binary_log(book, node) for node in nodes):
+        return
+    for node in nodes:
+        _query(book, node, f"SET GLOBAL wsrep_gtid_domain_id = {gtid_domain_id(book.params)}")
+    # Galera replicates this statement, so that every member stores the domain with its last transaction.
+    _query(book, nodes[0], "FLUSH QUERY CACHE")
 
 
 def skip_used_numbers(book: Book, node: str, used: int = 0) -> None:

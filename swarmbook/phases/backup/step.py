@@ -17,7 +17,7 @@ from swarmbook.book.book import Book
 from swarmbook.book.step import Step, look
 from swarmbook.components.backup.archiving import archived
 from swarmbook.components.backup.chain import find_chain, with_fingerprint
-from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids
+from swarmbook.components.backup.logs import BinlogPosition, Member, cluster_replicated_gtids, gtids_at_probe
 from swarmbook.components.backup.mbstream import InvalidBackupStream, Sink, backup_command, copy_backup
 from swarmbook.components.backup.metrics import BackupMetric, publish_metric
 from swarmbook.components.backup.pipes import stream_from_pipe
@@ -376,7 +376,8 @@ def _take_backup(book: Book, restic: Restic, node: str, container: str, contents
         replicated = cluster_replicated_gtids(members)
         metadata = replace(template, source=log.source, replicated_gtids=replicated, chain=chain.number)
         try:
-            return with_fingerprint(ask, node, source, copy_backup(run, write, metadata))
+            backup = copy_backup(run, write, metadata, lambda *at: ask(node, gtids_at_probe(container, *at)))
+            return with_fingerprint(ask, node, source, backup)
         except InvalidBackupStream as error:
             raise _backup_error(node, str(error)) from None
 

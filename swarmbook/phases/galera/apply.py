@@ -1,7 +1,7 @@
 """Bootstrap, join and update members."""
 
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from swarmbook.base.codes import Code
@@ -11,7 +11,12 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.data import RESTORED_FILE, RESTORED_GTIDS_FILE, create_folder_command, data_folder
 from swarmbook.components.galera.exit_log import FAILED_LOG, save_log
-from swarmbook.components.galera.gtid_numbers import forget_used_numbers, has_binary_log, skip_used_numbers
+from swarmbook.components.galera.gtid_numbers import (
+    forget_used_numbers,
+    has_binary_log,
+    set_domain_before_logging,
+    skip_used_numbers,
+)
 from swarmbook.components.galera.liveness import members_stable
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.positions import forget_positions
@@ -186,12 +191,16 @@ class MemberOperations:
             self.wait_until_synced(wave)
             donors += len(wave)
 
-    def update(self, names: Iterable[str]) -> None:
+    def update(self, names: Sequence[str]) -> None:
         """Restart members with their new specification one at a time, waiting until each is Synced again.
 
         Raises:
             WorldError: A member does not start with the new specification.
         """
+        if names and self._params.mariadb_binlog_days:
+            set_domain_before_logging(
+                self._book, [name for name, member in self._observed.members.items() if member.synced]
+            )
         for name in names:
             if name not in self._observed.outside_cluster:
                 self._wait_until_others_stable(name)

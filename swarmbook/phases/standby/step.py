@@ -24,7 +24,7 @@ from swarmbook.components.standby.probe import SourceRow, gtids_without_domains
 from swarmbook.components.standby.replaced_source import forget_successor, release_source
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, Table, equal
-from swarmbook.model.gtids import highest_seqno
+from swarmbook.model.gtids import gtid_source, highest_seqno
 from swarmbook.params import Params
 
 
@@ -51,11 +51,12 @@ def start_position(pair: ReplicationPair) -> str:
     # Skip the source's transactions in other GTID domains. They either came from this cluster, or are local to one of
     # the source's members.
     other_domains = gtids_without_domains([upstream.binlog_gtids], domain)
+    source = gtid_source(upstream.binlog_gtids, domain)
     if row is not None and row.enabled and not row.hosts:
         # This cluster was read-only when the new source took over, so the source has all of this cluster's
         # transactions.
         return _join_gtids(
-            f"{domain}-{domain}-{max(pair.last_applied_seqno, highest_seqno(row.start_gtids, domain))}", other_domains
+            f"{source}-{max(pair.last_applied_seqno, highest_seqno(row.start_gtids, domain))}", other_domains
         )
     if row is not None and row.enabled:
         return row.start_gtids
@@ -84,7 +85,7 @@ def start_position(pair: ReplicationPair) -> str:
             f"then: {advice}"
         )
     else:
-        return _join_gtids(f"{domain}-{domain}-{origin}", other_domains)
+        return _join_gtids(f"{source}-{origin}", other_domains)
     raise WorldError(
         f"this cluster cannot replicate from {pair.source.owner}, because its data is not a copy of that cluster's data",
         where=", ".join(pair.standby.members),
@@ -307,9 +308,10 @@ def lag(book: Book) -> Table:
     else:
         follows = "read-only, because the other cluster was promoted"
     committed = upstream.last_own_seqno if upstream is not None else None
+    last_gtid = f"{gtid_source(upstream.binlog_gtids, domain)}-{committed}" if upstream is not None else "unknown"
     rows = [
         [pair.source.owner, "serving" if upstream is not None else f"unreachable: {pair.source_errors}"],
-        ["last transaction on the source", f"{domain}-{domain}-{committed}" if committed is not None else "unknown"],
+        ["last transaction on the source", last_gtid],
         ["this cluster", follows],
         ["last transaction applied here", str(pair.last_applied_seqno)],
         [

@@ -107,6 +107,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.galera.transfers:tasks_probe": [("galera_sw1",)],
     "swarmbook.components.backup.logs:log_sizes_probe": [("",), ("", "binlog.000002")],
     "swarmbook.components.backup.logs:binlogs_probe": [("a" * 12, 41234, 812)],
+    "swarmbook.components.backup.logs:gtids_at_probe": [("", "binlog.000001", 4)],
     "swarmbook.phases.backup.step:unreplicated_tables_probe": [("galera_sw1",)],
     "swarmbook.components.backup.replay:restored_position_probe": [(Params(), "swarmbook-restore", "/x/restore.new", "galera:1")],
     "swarmbook.components.backup.temporary_server:readiness_probe": [("swarmbook-trial",)],
