@@ -28,7 +28,7 @@ The lab's computer has {machine}.
 - **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the fault costs the cluster its quorum, takes two members, changes the schema or is a large transaction.
 - **Slowest transaction**: the longest time that an acknowledged transaction took, including its retry. The client waits up to 15 s for each response, and abandons a transaction after one retry. An abandoned transaction is not counted, so a write pause can be longer than the slowest transaction.
 - **Recovered**: the time until all members were Synced in one component again. After a loss of quorum, writes can resume later than that, because the members must still elect a writer, and the clients must reconnect.
-- **Stale reads**: reads that missed an already acknowledged commit.
+- **Stale reads**: reads that missed an already acknowledged commit. They occur only with `wsrep_sync_wait = 0`, as in this measurement, and fail a drill.
 - **Lost**: acknowledged commits missing from any member afterwards. Every commit was checked.
 
 {table}

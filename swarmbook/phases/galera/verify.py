@@ -31,6 +31,7 @@ from swarmbook.components.galera.replication_source import replication_source_pr
 from swarmbook.components.galera.sequences import cached_sequences_probe, check_sequences
 from swarmbook.components.galera.sql import address_of, connect
 from swarmbook.components.standby.checks import source_checks
+from swarmbook.components.standby.probe import REPLACED_PREFIX
 from swarmbook.components.standby.replaced_source import find_second_writer
 from swarmbook.components.swarm.connectivity import overlay_checks
 from swarmbook.model.checks import Check, CheckTable, equal
@@ -295,7 +296,8 @@ def _standby_checks(cursors: Mapping[str, Any], source: str, timeout_s: float) -
         return by_member
 
     target: dict[str, int] = {}
-    for position in gtid_positions("@@gtid_binlog_pos").values():
+    # A replaced source replicates nothing. After a restore, only one member's log has the backup's GTIDs.
+    for position in () if source.startswith(REPLACED_PREFIX) else gtid_positions("@@gtid_binlog_pos").values():
         for domain, count in position.items():
             target[domain] = max(target.get(domain, 0), count)
 
