@@ -87,13 +87,18 @@ def test_a_dropped_database_comes_back_and_overwrites_nothing(lab, without_resti
     restore = ("restore", "--only", "shop", "--into", "shop")
     lab.book(*restore).expect(0, "ALTER EVENT `shop`.`e` ENABLE")
     assert dump(lab, *everything) == before.replace("PRESERVE ENABLE", "PRESERVE DISABLE")
+    lab.book(*restore).expect(0)
+    sql(lab, "UPDATE shop.a SET t = 'later'", "--root")
+    repeated = lab.book(*restore).expect(1, "table shop.a", "a different object")
+    assert "shop.b c" not in repeated.err
+    assert sql(lab, "SELECT DISTINCT t FROM shop.a", "--root") == ["t", "later"]
 
     sql(
         lab,
         "DROP DATABASE shop; CREATE DATABASE shop; CREATE FUNCTION shop.f(x INT) RETURNS INT DETERMINISTIC RETURN 9",
         "--root",
     )
-    lab.book(*restore).expect(1, "function shop.f", "an object of that name exists")
+    lab.book(*restore).expect(1, "function shop.f", "a different object of that name exists")
     assert sql(lab, "SELECT * FROM shop.v1", "--root") == ["n", "9", "9"]
 
 
@@ -113,6 +118,40 @@ def test_a_full_restore_keeps_every_commit_and_the_backups(lab, without_restic):
     assert sql(lab, "SELECT id FROM kept") == ["id", "1", "2", "3"]
     # This statement is in the history from before the first restore.
     lab.book("find-statement", "CREATE TABLE kept").expect(0)
+
+
+def test_a_commit_just_before_the_members_stop_is_not_discarded(lab):
+    lab.ensure_built()
+    manager = lab.machine("n1")
+    manager.sh("docker service rm $(docker service ls -qf name=galera_backup)")
+    until(lambda: not any(lab.machine(node).sh("docker ps -qf name=galera_backup") for node in NODES))
+    sql(lab, "CREATE TABLE unarchived (id INT PRIMARY KEY); INSERT INTO unarchived VALUES (8)")
+    manager.sh("docker service rm galera_n1 galera_n2 galera_n3")
+    lab.book("restore", "--yes").expect(2, "their data was not changed", "swarmbook run")
+    lab.book("run").expect(0)
+    assert sql(lab, "SELECT id FROM unarchived") == ["id", "8"]
+
+
+def test_backups_survive_a_recovery_and_a_state_transfer(lab, without_restic):
+    lab.ensure_built()
+    sql(lab, "CREATE TABLE before_outage (id INT PRIMARY KEY); INSERT INTO before_outage VALUES (9)")
+    sql(lab, "DROP TABLE before_outage")
+    (statement,) = lab.book("find-statement", "DROP TABLE before_outage", "--json").expect(0).json
+    for node in NODES:
+        lab.docker.api.kill(lab.machine(node).container)
+    for node in NODES:
+        lab.machine(node).start()
+    lab.book("recover").expect(0)
+    volume = "/var/lib/docker/volumes/galera-data/_data"
+    lab.machine("n1").sh("docker service scale --detach galera_n3=0")
+    until(lambda: not lab.machine("n3").sh("docker ps -qf name=galera_n3"))
+    lab.machine("n3").sh(f"rm {volume}/data/grastate.dat && touch {volume}/data/removed_by_a_transfer")
+    lab.machine("n1").sh("docker service scale --detach galera_n3=1")
+    lab.book("run", "--from", "07").expect(0)
+    lab.machine("n3").sh(f"test ! -e {volume}/data/removed_by_a_transfer")
+    restore = ("restore", "--only", "app.before_outage", "--into", "app", "--to", statement["before"])
+    lab.book(*restore, "--from", "n3").expect(0)
+    assert sql(lab, "SELECT id FROM before_outage") == ["id", "9"]
 
 
 def test_a_damaged_copy_is_reported_and_another_can_be_used(lab):

@@ -33,7 +33,8 @@ from swarmbook.params import Params
 from swarmbook.phases.restore.install import install_datadir, restore_marker
 from swarmbook.phases.restore.probe import DataDirectory, data_directory_probe
 from swarmbook.phases.restore.source import RestoreSource, find_source, seeding_source
-from swarmbook.phases.restore.target import require_no_later_commits
+from swarmbook.phases.restore.stopped_members import require_no_commits_in_logs
+from swarmbook.phases.restore.target import keeps_every_commit, require_no_later_commits
 from swarmbook.ssh.commands import sh
 
 _CONTAINER = "swarmbook-restore"
@@ -63,6 +64,11 @@ class RestoreState:
             (name for name, directory in self.directories.items() if directory.bootstrapped),
             next(iter(self.directories)),
         )
+
+    @property
+    def used_nodes(self) -> list[str]:
+        """The nodes with data on which a member has run."""
+        return [name for name, directory in self.directories.items() if directory.data and not directory.restore_marker]
 
 
 @dataclass(frozen=True)
@@ -214,13 +220,15 @@ class Restore(Step[RestoreState, DesiredRestore]):
                     folder=new,
                 )
             services = [change.service for change in todo.take(Action.REMOVE_MEMBER)]
-            if services and any(directory.data for directory in seen.directories.values()):
-                try:
+            try:
+                if services and any(directory.data for directory in seen.directories.values()):
                     require_no_later_commits(book, source)
-                except UsageError:
-                    book.fleet[seen.restore_node].run(cleanup_command(_CONTAINER, f"{wanted.folder}/{RESTORE_FOLDER}"))
-                    raise
-            _stop_members(book, services, list(seen.directories))
+                _stop_members(book, services, list(seen.directories))
+                if seen.used_nodes and keeps_every_commit(book):
+                    require_no_commits_in_logs(book, source, seen.used_nodes)
+            except UsageError:
+                book.fleet[seen.restore_node].run(cleanup_command(_CONTAINER, f"{wanted.folder}/{RESTORE_FOLDER}"))
+                raise
             # The schedulers then report the stopped members, so notebook 11 waits for a backup of the restored data.
             request_rounds(book)
             aside = {change.host: change.name for change in todo.take(Action.REPLACE_DATA)}

@@ -97,6 +97,11 @@ class Database:
         (name,) = self.query_in_database("SELECT @@collation_database//")
         return name
 
+    def digests(self, tables: Sequence[str]) -> dict[str, str]:
+        """Return the digests of the rows of tables, or of all tables if none is given, by name."""
+        rows = (row.rpartition("\t") for row in self.query_in_database(_TABLE_DIGESTS_SQL, tables))
+        return {name: digest for name, _, digest in rows}
+
     def tables(self) -> list[str]:
         """List the tables and sequences; empty if the database does not exist."""
         return self.query(
@@ -113,7 +118,7 @@ def copy_tables(source: Database, target: Database, tables: Sequence[str], *, ke
     """
     source.query_in_database(_DROP_EXTERNAL_KEYS, tables)
     set_defaults = "" if keeps_sequences else _detach_sequences(source, target, tables)
-    expected = set(source.query_in_database(_TABLE_DIGESTS_SQL, tables))
+    expected = source.digests(tables)
     if problem := transfer(source, target, tables, ["--no-data"]):
         return problem
     source.query_in_database(_FLOATS_TO_DOUBLES, tables)
@@ -121,9 +126,7 @@ def copy_tables(source: Database, target: Database, tables: Sequence[str], *, ke
         return problem
     if set_defaults:
         target.query_in_database(set_defaults)
-    different = sorted(
-        {row.rpartition("\t")[0] for row in expected ^ set(target.query_in_database(_TABLE_DIGESTS_SQL, tables))}
-    )
+    different = sorted({name for name, _ in expected.items() ^ target.digests(tables).items()})
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
 
 

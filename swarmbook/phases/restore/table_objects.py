@@ -1,7 +1,7 @@
 """List the objects and the foreign keys of a database on a server in a container."""
 
 import json
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -65,6 +65,33 @@ def list_objects(database: Database, table: str = "") -> list[SchemaObject]:
     """List a table and its triggers, or all objects."""
     rows = _rows(database, _OBJECTS_SQL)
     return [SchemaObject(database.name, name, kind) for kind, name, owner in rows if table in ("", owner)]
+
+
+def equal_objects(source: Database, target: Database, items: Sequence[SchemaObject]) -> list[SchemaObject]:
+    """Of objects that both databases have, list those with the same definition and the same rows."""
+    pairs = zip(_definitions(source, items), _definitions(target, items), strict=True)
+    equal = [item for item, (expected, actual) in zip(items, pairs, strict=True) if expected == actual]
+    if tables := [item.name for item in equal if item.kind == "TABLE"]:
+        different = {name for name, _ in source.digests(tables).items() ^ target.digests(tables).items()}
+        equal = [item for item in equal if item.kind != "TABLE" or item.name not in different]
+    return equal
+
+
+def _definitions(database: Database, items: Sequence[SchemaObject]) -> list[str]:
+    return database.query_in_database("".join(map(_definition_sql, items))) if items else []
+
+
+def _definition_sql(item: SchemaObject) -> str:
+    if item.kind == "SEQUENCE":
+        return f"SELECT * FROM {item.quoted}//"  # noqa: S608 - a quoted name
+    if item.kind == "TRIGGER":
+        # SHOW CREATE includes the time of creation, and its text changes when the table is renamed.
+        return (
+            "SELECT EVENT_OBJECT_TABLE, EVENT_MANIPULATION, ACTION_TIMING, ACTION_STATEMENT, SQL_MODE, DEFINER "  # noqa: S608 - hexadecimal
+            "FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = DATABASE() "
+            f"AND HEX(TRIGGER_NAME) = '{item.name.encode().hex().upper()}'//"
+        )
+    return f"SHOW CREATE {item.kind} {item.quoted}//"
 
 
 def foreign_keys(database: Database, tables: Collection[str]) -> list[ForeignKey]:

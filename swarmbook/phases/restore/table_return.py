@@ -12,7 +12,7 @@ from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.statements import quote
 from swarmbook.model.checks import Check
 from swarmbook.phases.restore.table_copy import Database, copy_tables, transfer
-from swarmbook.phases.restore.table_objects import ForeignKey, foreign_keys, list_objects
+from swarmbook.phases.restore.table_objects import ForeignKey, equal_objects, foreign_keys, list_objects
 
 _TEMPORARY_PREFIX = "swarmbook_restoring_"
 #: The mariadb-dump options that omit tables and rows.
@@ -36,6 +36,9 @@ def return_objects(source: Database, target: Database, table: str) -> list[Check
     taken = {(item.name, _namespace(item)) for item in live}
     blocked = [item for item in wanted if (item.name, _namespace(item)) in taken]
     missing = [item for item in wanted if item not in blocked]
+    source.query_in_database(_DISABLE_EVENTS)
+    # An earlier restore, perhaps an interrupted one, has brought these objects back.
+    returned = equal_objects(source, target, [item for item in blocked if item in live])
     tables = [item.name for item in missing if item.kind == "TABLE"]
     keys = foreign_keys(source, tables)
     # A trigger can call a routine, and a column's default can use a sequence.
@@ -49,7 +52,9 @@ def return_objects(source: Database, target: Database, table: str) -> list[Check
     restored_keys = [
         key for key in live_keys if key.table in tables or (key.parent_database == target.name and key.parent in tables)
     ]
-    checks = [_omission(target, item, "an object of that name exists") for item in blocked]
+    checks = [
+        _omission(target, item, "a different object of that name exists") for item in blocked if item not in returned
+    ]
     checks += [
         _omission(target, item, errors or "its table was not restored") for item in missing if item not in restored
     ]
@@ -62,7 +67,7 @@ def return_objects(source: Database, target: Database, table: str) -> list[Check
             f"disabled; to start it: ALTER EVENT {item.quoted} ENABLE",
             True,
         )
-        for item in missing
+        for item in missing + returned
         if item.kind == "EVENT" and item in restored
     ]
     return checks + [_orphans_check(target, key) for key in restored_keys]
@@ -86,7 +91,7 @@ def _return_stored_programs(source: Database, target: Database, blocked: Sequenc
         if _namespace(item) not in ("TABLE", "TRIGGER", "EVENT")
     )
     events = (f"DROP EVENT {item.quoted}//" for item in blocked if item.kind == "EVENT")
-    source.query_in_database("".join([*routines, *events, _DISABLE_EVENTS]))
+    source.query_in_database("".join([*routines, *events]))
     ignored = [f"--ignore-table={item}" for item in list_objects(source) if item.kind in ("VIEW", "SEQUENCE")]
     errors = transfer(source, target, [], [*_ONLY_OBJECTS, "--routines", "--events", *ignored], force=True)
     source.query_in_database(_REVEAL_ROUTINES)

@@ -82,9 +82,14 @@ def settle_target(book: Book) -> str:
     return ""
 
 
+def keeps_every_commit(book: Book) -> bool:
+    """Tell whether a full restore must not discard any commit of the data that it replaces."""
+    return names_no_point(book) and not book.params.restores_another_cluster()
+
+
 def require_no_later_commits(book: Book, source: RestoreSource) -> None:
     """Raise UsageError if the members have committed more than a restore without a target has replayed."""
-    if not names_no_point(book) or book.params.restores_another_cluster():
+    if not keeps_every_commit(book):
         return
     log = _members_position(book)
     if log is None:
