@@ -111,7 +111,7 @@ class SwarmbookError(Exception):
     def __str__(self) -> str:
         try:
             from swarmbook.base.catalog import find_entry  # imported late, because most processes never format an error
-        except ModuleNotFoundError:  # the backup image has no error catalogue
+        except ModuleNotFoundError:  # the members' image has no error catalogue
             failure = None
         else:
             failure = find_entry(self.code, self.seen)

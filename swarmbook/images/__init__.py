@@ -105,14 +105,13 @@ def _scheduler_modules() -> list[str]:
 def _context(name: str) -> dict[str, bytes]:
     """Return the build context, which consists of the files in the image's folder.
 
-    The Galera image also gets its subfolder and the package ``swarmbook.agent``. The backup image also gets the modules
-    that the scheduler imports.
+    The Galera image also gets its subfolder, the package ``swarmbook.agent`` and the modules of the backup scheduler.
     """
     folders = {"": files("swarmbook.images") / name}
     if name == "galera":
         folders["corrections/"] = folders[""] / "corrections"
-        folders["agent/"] = files("swarmbook.agent")
-    modules = _scheduler_modules() if name == "backup" else []
+        folders["swarmbook/agent/"] = files("swarmbook.agent")
+    modules = _scheduler_modules() if name == "galera" else []
     context = {f"swarmbook/{module}": files("swarmbook").joinpath(module).read_bytes() for module in modules}
     for prefix, folder in folders.items():
         for entry in sorted(folder.iterdir(), key=lambda entry: entry.name):

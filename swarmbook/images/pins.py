@@ -16,6 +16,8 @@ from swarmbook.params import Params
 
 REQUIRED_IMAGES = ("consul", "galera")
 _PINS_FILE = "images.json"
+#: Releases up to 0.6.0 pinned a separate image for the backup schedulers.
+_RETIRED_IMAGE = "backup"
 #: The base image for each MariaDB series that is not packaged in the default base image.
 _BASE_IMAGE_BY_SERIES = {"10.11": "debian:bookworm-slim"}
 
@@ -29,13 +31,10 @@ def recipe_of(params: Params, name: str, *, may_fall_back: bool = False) -> Reci
         return Recipe(
             name, params.lab_base_image, params.consul_source, params.consul_version, may_fall_back=may_fall_back
         )
-    base = (
-        _BASE_IMAGE_BY_SERIES.get(params.mariadb_version, params.lab_base_image)
-        if name in ("galera", "backup")
-        else params.lab_base_image
-    )
-    is_stock = name == "galera" and not params.mariadb_corrections
-    return Recipe(name, base, STOCK_SERVER if is_stock else "")
+    if name == "galera":
+        base = _BASE_IMAGE_BY_SERIES.get(params.mariadb_version, params.lab_base_image)
+        return Recipe(name, base, "" if params.mariadb_corrections else STOCK_SERVER)
+    return Recipe(name, params.lab_base_image)
 
 
 def _read_pins(folder: Path) -> dict[str, str]:
@@ -46,7 +45,7 @@ def _read_pins(folder: Path) -> dict[str, str]:
         return {}
     try:
         document = json.loads(text)
-        return {str(name): str(tag) for name, tag in document["images"].items()}
+        return {str(name): str(tag) for name, tag in document["images"].items() if name != _RETIRED_IMAGE}
     except ValueError, KeyError, TypeError, AttributeError:
         raise WorldError(
             "the file that lists the cluster's images cannot be read",

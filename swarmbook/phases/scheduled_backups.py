@@ -88,7 +88,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
         return backup_stack(params)
 
     def images(self, params: Params) -> Mapping[str, tuple[str, ...]]:
-        return dict.fromkeys(scheduled_nodes(params), ("backup",))
+        return dict.fromkeys(scheduled_nodes(params), ("galera",))
 
     def observe_services(self, book: Book) -> _CurrentState:
         if not book.params.schedules_backups():
@@ -121,7 +121,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
                 full = stack.secret_name(salt, f"{name}-{target if target in shared else f'{node}.cnf'}", text)
                 contents[full] = text
                 names.setdefault(node, {})[target] = full
-        stack_file = stack_document(params, image_of(book, "backup"), names)
+        stack_file = stack_document(params, image_of(book, "galera"), names)
         return _DesiredState(params, stack_file, secrets=contents, password_hash=password_hash(NATIVE, password))
 
     def plan_preparation(self, wanted: _DesiredState, seen: _CurrentState) -> list[Change]:

@@ -89,7 +89,7 @@ def test_only_an_append_only_rest_server_counts_as_append_only(tmp_path, options
 
 
 def test_backups_survive_a_node_that_deletes_everything(s3, make_lab, tmp_path):
-    """Runs on MariaDB 10.11, whose backup image has older versions of restic and curl."""
+    """Runs on MariaDB 10.11, whose image has older versions of restic and curl."""
     lab = make_lab(
         ["s1"], swarm_managers=1, mariadb_version="10.11",
         mariadb_binlog_days=1, with_backups=True, archive_seconds=10, wait_timeout=120,

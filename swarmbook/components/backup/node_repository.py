@@ -28,7 +28,7 @@ _NO_REPOSITORY = 10
 #: The container has no log, because the log would store the backup unencrypted.
 _RESTIC_SCRIPT = """[ -e @{config} ] || exit @{missing}
 docker run --rm --interactive --pull never --network none --log-driver none --cap-drop ALL --read-only --tmpfs /tmp \
---env TMPDIR=/tmp --volume @{volume} --entrypoint bash @{image} -o pipefail -c @{inner}"""
+--user mysql --no-healthcheck --env TMPDIR=/tmp --volume @{volume} --entrypoint bash @{image} -o pipefail -c @{inner}"""
 
 
 class NodeRepository(Restic):
@@ -38,7 +38,7 @@ class NodeRepository(Restic):
         self._folder = repository_folder(book.params)
         super().__init__(f"{node}:{self._folder}", password, book.params.backup_timeout)
         self._host = book.fleet[node]
-        self._image = deployed_image(book, "backup")
+        self._image = deployed_image(book, "galera")
 
     def stream(self, name: str, file: str, stall_s: float | None = None) -> Iterator[bytes]:
         chunks: queue.Queue[bytes] = queue.Queue(maxsize=16)

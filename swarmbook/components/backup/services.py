@@ -84,7 +84,14 @@ def stack_document(params: Params, image: str, secrets: Mapping[str, Mapping[str
         service = {
             "image": image,
             "init": True,
-            "environment": {"SCHEDULE": json.dumps(asdict(schedule))},
+            "entrypoint": ["python3", "-B", "-u", "-m", "swarmbook.components.backup.scheduler"],
+            "user": "mysql",
+            "healthcheck": {"disable": True},
+            "environment": {
+                "SCHEDULE": json.dumps(asdict(schedule)),
+                "PYTHONPATH": "/usr/local/lib/swarmbook",
+                "TMPDIR": "/var/cache/backup/tmp",
+            },
             "networks": ["overlay"],
             "read_only": True,
             "cap_drop": ["ALL"],

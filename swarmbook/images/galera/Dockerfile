@@ -1,5 +1,6 @@
 # A MariaDB Galera member: Debian's MariaDB (11.8 in trixie, 10.11 in bookworm), Galera 4, and the tools for state
 # transfers. It is configured through the environment, files and secrets: see swarmbook/agent/settings.py.
+# The backup scheduler uses this image too, so its mariadb-backup matches the members.
 ARG BASE=debian:trixie-slim
 FROM ${BASE}
 
@@ -25,7 +26,7 @@ RUN set -eu; \
     apt-get update -q; \
     apt-get install -q -y --no-install-recommends \
         mariadb-server-core mariadb-client-core mariadb-backup galera-4 socat curl iproute2 openssl procps e2fsprogs xz-utils zstd bzip2 \
-        python3-minimal libpython3-stdlib; \
+        python3-minimal libpython3-stdlib restic ca-certificates; \
     version="$(dpkg-query -W -f '${Version}' mariadb-server-core)"; \
     mkdir /tmp/build; \
     cd /tmp/build; \
@@ -66,6 +67,8 @@ RUN set -eu; \
     dpkg-divert --local --rename --divert /usr/libexec/swarmbook/mariadbd /usr/sbin/mariadbd; \
     ln -s /usr/libexec/swarmbook/mariadbd /usr/sbin/mariadbd; \
     apt-get clean; \
+    find / -xdev -type f -perm /6000 -exec chmod a-s {} +; \
+    install -d -o mysql -g mysql -m 0700 /var/cache/backup; \
     rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /var/lib/mysql /var/lib/dpkg/*-old; \
     mariadbd --version | sed 's/.*Ver \([0-9]*\.[0-9]*\)\..*/\1/' > /usr/share/swarmbook/series; \
     mariadbd --version; mariadb-backup --version; mariadb-dump --version; mariadb-admin --version; mariadb-check --version; mariadb-binlog --version
@@ -103,13 +106,13 @@ ENV GALERA_CORRECTIONS=$CORRECTIONS
 RUN bash /usr/share/swarmbook/self-test
 
 COPY galera-command /usr/local/bin/
-COPY agent/ /usr/local/lib/swarmbook/swarmbook/agent/
+COPY swarmbook/ /usr/local/lib/swarmbook/swarmbook/
 RUN set -eu; \
     chmod 0755 /usr/local/bin/galera-command; \
     for name in entrypoint agent announcer certificates health script status; do ln -s galera-command "/usr/local/bin/galera-$name"; done; \
     python3 -m compileall -q --invalidation-mode unchecked-hash /usr/local/lib/swarmbook; \
     cd /usr/local/lib/swarmbook; \
-    python3 -Bs -c 'from swarmbook.agent import agent, commands, consul, supervisor'
+    python3 -Bs -c 'from swarmbook.agent import agent, commands, consul, supervisor; import swarmbook.components.backup.scheduler'
 
 ENV LANG=C.UTF-8
 VOLUME /var/lib/galera

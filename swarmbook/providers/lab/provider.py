@@ -36,6 +36,8 @@ from swarmbook.state.cluster import Cluster
 #: every machine, because ports are fixed at creation and any machine may run a member later.
 _MARIADB_PORT = 3306
 _SSH_PORT = 22
+#: The images of a default cluster.
+_PRELOADED_IMAGES = (*REQUIRED_IMAGES, "haproxy")
 
 #: Engine labels that notebook 03 sets on cluster nodes. See :mod:`swarmbook.components.engine.settings`.
 _NODE_LABELS = frozenset({"dc", "instance_type"})
@@ -256,9 +258,9 @@ class LabProvider(Provider):
             self._machines.join_network_of(Machines(self._machines.engine, source.cluster, folder))
 
     def _images(self, changes: Sequence[Change]) -> tuple[str, str]:
-        """Return the image for new machines, and the volume with the Consul and MariaDB images or an empty string.
+        """Return the image for new machines, and the volume with the services' images or an empty string.
 
-        Notebook 03 sends those images to machines that do not have them.
+        The later notebooks send those images to machines that do not have them.
         """
         engine = self._machines.engine
         params = self._book.params
@@ -274,7 +276,7 @@ class LabProvider(Provider):
             # Never rebuild a pinned image that is missing here. The existing nodes supply it instead.
             return tag if has_verified_image(engine, tag) else ""
 
-        recipes = {"node": machine, **{name: recipe_of(params, name, may_fall_back=True) for name in REQUIRED_IMAGES}}
+        recipes = {"node": machine, **{name: recipe_of(params, name, may_fall_back=True) for name in _PRELOADED_IMAGES}}
         tags = fan_out(prepare, recipes)
         image = tags.pop("node")
         if not all(tags.values()):

@@ -13,8 +13,6 @@ from swarmbook.images import _context
 from tests.skips import require_linux, require_python
 
 PACKAGE = Path(swarmbook.__file__).parent
-#: Each image's folder of Python files in its build context, and the package that the Dockerfile installs it as.
-IMAGES = {"galera": ("agent", "swarmbook/agent"), "backup": ("swarmbook", "swarmbook")}
 
 IMPORT_AND_DOCTEST = """
     import doctest, importlib, pathlib
@@ -30,7 +28,7 @@ IMPORT_AND_DOCTEST = """
     assert attempted
 """
 CALLS = {
-    "galera": """
+    "agent": """
         import dataclasses, json
         from swarmbook.agent import election, startup
         from swarmbook.agent.positions import DatadirCondition, DatadirState, Position
@@ -51,7 +49,7 @@ CALLS = {
             decision = startup.decide(report("a", own), [report("b", peer)], startup.StartupOrders())
             print(json.dumps(dataclasses.asdict(decision)))
     """,
-    "backup": """
+    "scheduler": """
         import json
         from swarmbook.base.codes import Code
         from swarmbook.base.errors import UsageError
@@ -78,11 +76,10 @@ def python() -> str:
     return require_python("python3.11")
 
 
-def install(image: str, folder: Path) -> None:
-    source, package = IMAGES[image]
-    for name, content in _context(image).items():
-        if Path(name).is_relative_to(source):
-            file = folder / package / Path(name).relative_to(source)
+def install(folder: Path) -> None:
+    for name, content in _context("galera").items():
+        if name.startswith("swarmbook/"):
+            file = folder / name
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_bytes(content)
 
@@ -93,27 +90,25 @@ def run(python: str, folder: Path, code: str) -> subprocess.CompletedProcess[str
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
 
 
-def test_the_images_hold_exactly_the_files_that_are_listed_for_python_3_11(tmp_path: Path) -> None:
+def test_the_image_holds_exactly_the_files_that_are_listed_for_python_3_11(tmp_path: Path) -> None:
     versions = tomllib.loads((PACKAGE / "older_pythons.toml").read_text())["per-file-target-version"]
     listed = {file for pattern, version in versions.items() if version == "py311" for file in PACKAGE.glob(pattern)}
-    for image in IMAGES:
-        install(image, tmp_path)
+    install(tmp_path)
     assert {PACKAGE.parent / file.relative_to(tmp_path) for file in tmp_path.rglob("*.py")} == listed
 
 
-@pytest.mark.parametrize("image", IMAGES)
-def test_every_module_imports_and_passes_its_doctests(python: str, image: str, tmp_path: Path) -> None:
-    install(image, tmp_path)
+def test_every_module_imports_and_passes_its_doctests(python: str, tmp_path: Path) -> None:
+    install(tmp_path)
     result = run(python, tmp_path, IMPORT_AND_DOCTEST)
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("image", IMAGES)
-def test_calls_give_the_same_results_as_on_the_control_host(python: str, image: str, tmp_path: Path) -> None:
-    install(image, tmp_path)
-    in_image = run(python, tmp_path, CALLS[image])
+@pytest.mark.parametrize("program", CALLS)
+def test_calls_give_the_same_results_as_on_the_control_host(python: str, program: str, tmp_path: Path) -> None:
+    install(tmp_path)
+    in_image = run(python, tmp_path, CALLS[program])
     assert in_image.returncode == 0, in_image.stderr
-    assert in_image.stdout == run(sys.executable, tmp_path, CALLS[image]).stdout
+    assert in_image.stdout == run(sys.executable, tmp_path, CALLS[program]).stdout
 
 
 @pytest.mark.parametrize(
@@ -125,10 +120,10 @@ def test_calls_give_the_same_results_as_on_the_control_host(python: str, image: 
         ("class Node:\n    parent: Node", "NameError"),
         ("from itertools import batched", "ImportError"),
         ("import yaml", "ModuleNotFoundError"),
-        ("import swarmbook.base.text", "ModuleNotFoundError"),
+        ("import swarmbook.base.terminal", "ModuleNotFoundError"),
     ],
 )
 def test_code_that_an_image_cannot_run_is_detected(python: str, code: str, error: str, tmp_path: Path) -> None:
-    install("galera", tmp_path)
+    install(tmp_path)
     (tmp_path / "swarmbook" / "agent" / "added.py").write_text(code)
     assert error in run(python, tmp_path, IMPORT_AND_DOCTEST).stderr

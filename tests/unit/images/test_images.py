@@ -62,12 +62,11 @@ def test_file_modes_and_times_do_not_affect_the_tag(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, root: Path
 ) -> None:
     before = Recipe("galera", "a").tag
-    shutil.copytree(root / "swarmbook" / "images", tmp_path / "images")
-    for file in filter(Path.is_file, (tmp_path / "images" / "galera").rglob("*")):
+    shutil.copytree(root / "swarmbook", tmp_path / "swarmbook", ignore=shutil.ignore_patterns("__pycache__"))
+    for file in filter(Path.is_file, tmp_path.rglob("*")):
         file.chmod(0o600)
         file.touch()
-    shutil.copytree(root / "swarmbook" / "agent", tmp_path / "agent")
-    monkeypatch.setattr(images, "files", lambda package: tmp_path / package.rpartition(".")[2])
+    monkeypatch.setattr(images, "files", lambda package: tmp_path.joinpath(*package.split(".")))
     assert Recipe("galera", "a").tag == before
 
 
