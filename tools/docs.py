@@ -50,19 +50,27 @@ def parameters() -> str:
 
 
 def troubleshooting() -> str:
-    """Render the page of every known failure, with its cause and its fix."""
+    """Render the page of every known failure. A failure whose error gives the whole fix gets only a table row."""
     head = (
         "<!-- Generated from swarmbook/base/failures.yaml by tools/docs.py. -->\n# Troubleshooting\n\n"
         "Search this page for your error, or run the `swarmbook explain` command that the error prints.\n"
         "After a fix, repeat the command that failed. `PARAMS` stands for your parameter file.\n\n"
     )
-    parts = []
+    sections = []
+    rows = []
     for failure in catalog_entries():
         codes = ", ".join(f"`{code}`" for code in failure.codes)
-        parts.append(
-            f'<a id="{failure.name}"></a>\n## {failure.title}\n\n{codes}: {failure.means}\n\n**Fix.** {failure.fix}\n'
-        )
-    return head + "\n".join(parts)
+        if failure.fix:
+            sections.append(
+                f'<a id="{failure.name}"></a>\n## {failure.title}\n\n{codes}: {failure.means}\n\n**Fix.** {failure.fix}\n'
+            )
+        else:
+            rows.append(f"| {codes} | {failure.title} |\n")
+    table = (
+        "## Other errors\n\nThese errors print their cause and their whole fix, in the lines `means` and `next`.\n\n"
+        "| Code | Problem |\n|---|---|\n" + "".join(rows)
+    )
+    return head + "\n".join([*sections, table])
 
 
 PAGES = {

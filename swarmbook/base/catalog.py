@@ -19,12 +19,12 @@ class CatalogEntry:
     """One known failure.
 
     Args:
-        name: Its name for ``swarmbook explain``, and the anchor of its heading in ``docs/troubleshooting.md``.
+        name: Its name for ``swarmbook explain``, and the anchor of its section in ``docs/troubleshooting.md``.
         codes: The error codes that it explains. The first code is assigned to any message that matches ``foreign``.
         foreign: Regular expressions for messages from engines and servers, never for swarmbook's own messages.
         means: The usual cause.
-        fix: The fix, in Markdown.
         test: The test that reproduces the failure.
+        fix: The fix, in Markdown; empty if every error with these codes gives the whole fix in its ``next`` line.
     """
 
     name: str
@@ -32,8 +32,8 @@ class CatalogEntry:
     codes: tuple[Code, ...]
     foreign: tuple[str, ...]
     means: str
-    fix: str
     test: str
+    fix: str = ""
 
 
 @functools.cache

@@ -1,6 +1,7 @@
 # The error catalogue. Error messages quote `means`, `swarmbook explain NAME` prints an entry, and tools/docs.py generates
 # docs/troubleshooting.md from this file.
 #   codes    error codes from swarmbook/base/codes.py
+#   fix      omitted if every error with these codes gives the whole fix in its `next` line
 #   foreign  regular expressions for the output of other programs; a match is treated as the entry's first code
 #   test     the test that reproduces the failure
 
@@ -10,25 +11,18 @@ parameters-wrong:
   title: The parameter file has errors
   codes: [parameters-wrong]
   means: A name is unknown or duplicated, a value has the wrong type, or two values conflict. Nothing was changed.
-  fix: |
-    Correct the listed lines. `swarmbook params` describes every parameter.
   test: tests/live/test_no_lab.py::test_all_parameter_mistakes_are_reported_at_once
 
 parameters-not-read:
   title: The parameter file cannot be read
   codes: [parameters-not-read]
   means: swarmbook stopped at this problem in its input, before it ran anything.
-  fix: |
-    If the message names a line, correct that line. The file must be Unicode text.
-    If the file was not found, check its path, which is relative to the current directory: `ls params/`. For sample files, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_missing_parameter_file_is_reported
 
 book-not-here:
   title: The notebooks were not found
   codes: [book-not-here]
   means: swarmbook searches the current directory and its parents for a project directory, which contains `notebooks/` and `params/`. `SWARMBOOK_HOME` overrides the search.
-  fix: |
-    Change to the project directory, or run `export SWARMBOOK_HOME=DIRECTORY`. To create a project, run `swarmbook init mybook`.
   test: tests/live/test_no_lab.py::test_a_folder_without_notebooks_is_reported
 
 manual-step:
@@ -43,16 +37,12 @@ notebook-invalid:
   title: A notebook that you wrote or edited is missing or contains a mistake
   codes: [notebook-invalid]
   means: swarmbook checks your notebook before it runs it. `verify` also fails if your edit would make it leave out a built-in check.
-  fix: |
-    Correct the notebook. To see a working notebook, run `swarmbook new NAME`.
   test: tests/runbook/test_runbook_own_notebooks.py::test_a_mistake_in_a_notebook_is_reported_without_a_traceback
 
 secret-not-there:
   title: A secret was not found
   codes: [secret-not-there]
   means: A parameter refers to `env:NAME` or `file:PATH`, but the variable or file is missing or empty. swarmbook cannot mask a secret that it cannot read, so it starts no run and collects no logs.
-  fix: |
-    Set the variable with `export NAME=...`, or create the file with mode 0600. Some parameters also accept `generate`.
   test: tests/live/test_canaries.py::test_the_logs_command_is_refused_if_a_secret_to_mask_is_missing
 
 secret-lost:
@@ -69,16 +59,12 @@ secret-unfit:
   title: A secret is too weak or has the wrong format
   codes: [secret-unfit]
   means: The value is too short, too common, contains a line break, or is not a valid Consul key or token. Words that swarmbook prints, such as `galera` or a node name, are also refused, because the surrounding text would reveal the masked word. Nothing was changed.
-  fix: |
-    Choose a different value, or set the parameter to `generate`.
   test: tests/live/test_no_lab.py::test_an_unsuitable_database_password_is_refused_without_being_printed
 
 init-scripts-not-there:
   title: The directory of initialization scripts does not exist
   codes: [init-scripts-not-there]
   means: "`mariadb_init_scripts` must name a directory on the control host. Paths are relative to the current directory."
-  fix: |
-    Use an absolute path, or leave the parameter empty.
   test: tests/live/test_no_lab.py::test_a_missing_init_script_folder_is_reported
 
 init-scripts-refused:
@@ -93,34 +79,24 @@ settings-refused:
   title: A MariaDB setting is invalid or not allowed
   codes: [settings-refused]
   means: MariaDB does not accept a setting from `mariadb_settings` or another parameter, or the setting would weaken clustering, durability or access control. Settings are tested first, so no member was changed.
-  fix: |
-    Correct or remove the listed settings. To change the port, use the `mariadb_port` parameter instead.
   test: tests/live/test_book.py::test_custom_settings_are_validated_and_then_rolled_out
 
 change-put-back:
   title: A member failed to start after a change
   codes: [change-put-back]
   means: The new image is broken, or a new setting such as `innodb_page_size` does not match the existing data. The member was rolled back and is running again. The remaining members were not changed.
-  fix: |
-    Read the log in the error, and correct the parameters.
   test: tests/live/test_book.py::test_a_setting_that_prevents_startup_is_rolled_back
 
 no-downgrade:
   title: MariaDB cannot be downgraded
   codes: [no-downgrade]
   means: The data was written by a newer MariaDB series than `mariadb_version`. An older server would fail to start or corrupt the data. No member was changed.
-  fix: |
-    Set `mariadb_version` to the series that the members run. If you need the older series, export the databases with `mariadb-dump` and load the dump into a new cluster with `mariadb_init_scripts`.
   test: tests/live/test_upgrade.py::test_a_downgrade_is_refused
 
 not-confirmed:
   title: A costly or destructive change was not confirmed
   codes: [not-confirmed]
   means: The confirmation word was wrong, or there was no terminal to prompt on.
-  fix: |
-    Run the command in a terminal and type the word shown. In a notebook, set `confirm` to that word in the parameters cell.
-
-    In a script, pass `--yes`, or review the plan with `swarmbook plan PARAMS --for COMMAND` and pass `--approve DIGEST`. `--yes` cannot replace the LOSE confirmation.
   test: tests/live/test_book.py::test_destructive_commands_require_confirmation
 
 record-not-believed:
@@ -164,81 +140,61 @@ plan-no-longer-holds:
   codes: [plan-mismatch]
   means: The run stopped before making a change that is not in the plan. This also happens on an unchanged cluster if the `want` method of your own step uses the time or random values.
   fix: |
-    Run `swarmbook plan PARAMS --out plan.json`, review the plan, and apply it with `swarmbook run PARAMS --plan plan.json`.
-
-    If a step's `want` method uses the time or random values, first move them to its `apply` method.
+    Create, review and apply a new plan. If a step's `want` method uses the time or random values, first move them to its `apply` method.
   test: tests/live/test_book.py::test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume
 
 cluster-not-there:
   title: The cluster does not exist
   codes: [cluster-not-there]
   means: This project's `clusters/` directory has no such cluster.
-  fix: |
-    Build the cluster with `swarmbook run PARAMS`. If another project has it, change to that directory or set `SWARMBOOK_HOME`.
   test: tests/live/test_no_lab.py::test_commands_without_a_cluster_suggest_run
 
 out-of-order:
   title: An earlier notebook must run first
   codes: [out-of-order]
   means: Each notebook depends on the earlier ones.
-  fix: |
-    Start from the notebook named in the error: `swarmbook run PARAMS --from NN`.
   test: tests/live/test_no_lab.py::test_a_notebook_that_needs_machines_suggests_notebook_01
 
 mount-point-taken:
   title: Another file system is mounted at /var/lib/docker
   codes: [mount-point-taken]
   means: A file system that swarmbook did not create is mounted at `/var/lib/docker`, or is listed for that path in `/etc/fstab`. swarmbook does not mount over it or edit your fstab entries.
-  fix: |
-    To keep the file system, set `storage_layout: existing`. To use the second disk instead, unmount the file system with `swarmbook ssh NODE umount /var/lib/docker` and remove its entry from `/etc/fstab`.
   test: tests/live/test_attacks.py::test_existing_mounts_and_swarms_are_refused_and_left_unchanged
 
 engine-in-a-swarm:
   title: A host already belongs to another swarm
   codes: [engine-in-a-swarm]
   means: swarmbook did not create this host's swarm.
-  fix: |
-    If you no longer need that swarm, run `swarmbook ssh NODE docker swarm leave --force`. Otherwise, use a different host.
   test: tests/live/test_attacks.py::test_existing_mounts_and_swarms_are_refused_and_left_unchanged
 
 swarm-locked:
   title: A swarm manager is locked
   codes: [swarm-locked]
   means: With autolock enabled, a manager requires the unlock key every time Docker starts. Notebook 03 uses the key in the cluster directory.
-  fix: |
-    Run `swarmbook run PARAMS --from 03`. If the stored key is missing or outdated, get the current key from an unlocked manager with `swarmbook ssh NODE docker swarm unlock-key`, and save it in the file named in the error.
   test: tests/live/test_attacks.py::test_destroy_removes_only_what_swarmbook_created
 
 cluster-still-there:
   title: The cluster is still installed on your hosts
   codes: [cluster-still-there]
   means: On your own hosts, `swarmbook cancel` uninstalls nothing. It would delete your copy of the cluster's keys and inventory while the cluster keeps running.
-  fix: |
-    Run `swarmbook destroy PARAMS` to remove the cluster and its data from the hosts. Then run `swarmbook cancel PARAMS`.
   test: tests/live/test_generic.py::test_cancel_refuses_while_the_cluster_is_installed
 
 somebody-works-on-it:
   title: Another run has locked the cluster
   codes: [lock-held]
   means: Only one run at a time can change a cluster. The lock is released when that run's process exits, even after a crash. If the run is on another computer, the lock expires 90 seconds after that computer loses contact with the cluster.
-  fix: |
-    Wait for the other run to finish.
   test: tests/live/test_book.py::test_a_second_run_changes_nothing_and_locks_out_other_runs
 
 node-unknown:
   title: The node name is unknown
   codes: [node-unknown]
   means: The cluster has no node with that name, or the command requires a node that runs a Galera member.
-  fix: |
-    List the nodes with `swarmbook ls`.
   test: tests/live/test_book.py::test_ls_ssh_and_scp_reach_the_nodes
 
 node-taken-out:
   title: A node was removed from the parameters but is still in the cluster
   codes: [node-taken-out]
   means: You deleted a name from `nodes` or `galera_nodes`, but this command cannot remove nodes or members.
-  fix: |
-    To remove the node or member, run `swarmbook scale PARAMS`, which asks for confirmation before it deletes a machine. Otherwise, put the name back.
   test: tests/live/test_scale.py::test_a_node_removed_from_the_parameters_is_reported
 
 gate-closed:
@@ -262,11 +218,10 @@ recovery-undecided:
   codes: [recovery-undecided]
   means: To recover without loss, every member must report its position (cluster UUID and seqno). Recovery also stops if the members have diverged, or if Galera marked the newest data as unsafe, for example after a crash during a schema change.
   fix: |
-    Start any members that are down. If a member is permanently lost, run `swarmbook recover PARAMS --member NODE`, as `docs/recovery.md` describes.
+    Start any members that are down. If a member is permanently lost, choose a member as `docs/recovery.md` describes.
 
     If a member cannot report its position, a power failure may have damaged its data. Check `docker logs` on its node. If the log shows a temporary problem, such as a lack of memory, kill the member's container. Its replacement reads the position again.
-
-    A member with an unknown position may have commits that the others lack. If you choose a different member, the cluster continues without those commits. The member with the unknown position moves its data to a `forked-TIME` directory before its full state transfer (SST), unless an earlier transfer was interrupted. See `docs/divergence.md`.
+    If you choose a different member, the cluster continues without the commits that only this member has.
   test: tests/live/test_recovery.py::test_a_member_sets_aside_commits_that_a_forced_recovery_discarded
 
 drill-needs-lab:
@@ -281,8 +236,6 @@ rolling-under-way:
   title: An earlier rolling change has not finished
   codes: [rolling-under-way]
   means: Starting a different change now could take two nodes down at the same time.
-  fix: |
-    Finish the earlier change with the command in the error.
   test: tests/live/test_rolling.py::test_a_failed_health_check_stops_the_roll_and_a_rerun_continues_it
 
 operation-unfinished:
@@ -335,8 +288,6 @@ lab-of-another-folder:
   title: A lab with this name belongs to another project directory
   codes: [lab-of-another-folder]
   means: Two project directories on this computer use the same cluster name.
-  fix: |
-    Change `cluster` in the parameter file, or remove the other lab by running `swarmbook cancel OTHER_PARAMS` in its project directory.
   test: tests/live/test_build_failures.py::test_a_lab_owned_by_another_project_folder_is_refused
 
 host-unreachable:
@@ -438,8 +389,6 @@ starts-yet:
   title: A machine has not finished its first boot
   codes: [starts-yet]
   means: cloud-init did not finish within `wait_timeout` seconds.
-  fix: |
-    Check cloud-init's progress with `swarmbook ssh NODE cloud-init status --long`, or read `/var/log/cloud-init-output.log` on the node. Wait, or increase `wait_timeout`.
   test: tests/live/test_preflight.py::test_the_preflight_waits_for_the_first_boot_to_finish
 
 packages-locked:
@@ -455,32 +404,18 @@ inventory-not-read:
   title: The cluster's inventory cannot be read
   codes: [inventory-not-read]
   means: "`cluster.json` was edited, truncated, or written by a newer version of swarmbook. Without it, swarmbook cannot identify the cluster's machines."
-  fix: |
-    Restore the file from a copy, or use the version of swarmbook that wrote it. The cluster's machines are unaffected. In a lab, you can list them with `docker ps --filter name=swarmbook-NAME`.
   test: tests/live/test_build_failures.py::test_an_unreadable_inventory_is_refused_and_left_unchanged
 
 provider-says-no:
   title: The cloud provider rejected a request
   codes: [provider-says-no]
   means: Common causes are an exceeded quota, an option that is not available to your account, or missing permissions.
-  fix: |
-    Fix the reported problem. Then run `swarmbook plan PARAMS --only 01`, which checks the request without ordering anything.
   test: tests/live/test_rehearsal.py::test_a_refused_request_shows_the_error_message_from_softlayer
-
-name-differs:
-  title: A machine's hostname does not match its node name
-  codes: [name-differs]
-  means: Releases up to 0.2.0 required each hostname to match the name in `nodes`.
-  fix: |
-    Use this release, which accepts any hostname.
-  test: tests/unit/base/test_catalog.py::test_an_error_code_from_an_earlier_release_is_still_explained
 
 security-group-closed:
   title: The security groups would block the cluster
   codes: [security-group-closed]
   means: The EC2 security groups do not admit SSH from the control host, or the cluster's traffic between the nodes. Nothing was ordered.
-  fix: |
-    Set `ec2_ssh_from` to the control host's address, such as `[203.0.113.7/32]`, and swarmbook creates a suitable group. Alternatively, add the missing rules to your own groups.
   test: tests/live/test_cloud_samples.py::test_the_ec2_sample_builds_and_cancels_a_single_node_cluster
 
 fallback-used:
@@ -517,24 +452,18 @@ image-self-test-failed:
   title: The Consul image failed its self-test
   codes: [image-self-test-failed]
   means: This Consul release rejected swarmbook's configuration, or gave an unexpected response to the request that the error names. The image was not deployed.
-  fix: |
-    Set `consul_version` to another release. For a new cluster, you can instead set `consul_source: debian` to use the tested but unmaintained Consul 1.8.7.
   test: tests/live/test_image_self_tests.py::test_an_unexpected_consul_response_stops_the_run_before_ordering
 
 clocks-differ:
   title: A node's clock is wrong
   codes: [clocks-differ]
   means: The clock differs too much from that of another node or the control host. A node whose clock is behind rejects new TLS certificates as not yet valid, and log timestamps cannot be compared.
-  fix: |
-    On the affected machine, run `timedatectl set-ntp true` or install chrony.
   test: tests/live/test_preflight.py::test_clock_skew_is_reported
 
 port-held:
   title: A required port is in use
   codes: [port-held]
   means: Another program is using the port, or an earlier cluster was not removed. Nothing was installed.
-  fix: |
-    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. Alternatively, if a parameter sets that port, choose another port.
   test: tests/live/test_preflight.py::test_a_port_in_use_is_reported_with_its_owner
 
 ports-closed:
@@ -549,8 +478,6 @@ wall-taken-back:
   title: The firewall blocked required traffic and was rolled back
   codes: [wall-taken-back]
   means: The new rules blocked SSH or traffic between nodes, and were rolled back. If swarmbook cannot reach a node, that node rolls back its own rules within `wait_timeout` seconds.
-  fix: |
-    `swarmbook ls` lists the node addresses that the firewall allows. If a node sends traffic from a different address, set that address in `private_addresses`. You can also set `firewall: never` and protect the cluster's ports with an external firewall.
   test: tests/live/test_attacks.py::test_a_firewall_that_blocks_ssh_is_rolled_back_automatically
 
 packets-too-large:
@@ -567,16 +494,12 @@ disk-not-empty:
   title: The second disk is not empty
   codes: [disk-not-empty]
   means: The disk has a partition table, file system or volume group that swarmbook did not create. No disk was changed on any node.
-  fix: |
-    Inspect the disk with `swarmbook ssh NODE lsblk -f`. If it is the wrong disk, set `docker_disk`. To erase the disk and all its data, set `wipe_disks: [NODE]`, run the command again, and type DESTROY at the prompt.
   test: tests/live/test_build_failures.py::test_a_disk_with_foreign_data_is_wiped_only_with_approval
 
 engine-settings-not-read:
   title: Docker's daemon.json is not valid JSON
   codes: [engine-settings-not-read]
   means: swarmbook merges its settings into `/etc/docker/daemon.json`, but leaves an invalid file unchanged.
-  fix: |
-    Log in with `swarmbook ssh NODE`, and correct or move the file.
   test: tests/live/test_build_failures.py::test_an_invalid_daemon_json_is_refused_and_left_unchanged
 
 engine-does-not-start:
@@ -599,8 +522,6 @@ engine-settings-rule-out:
   title: Docker's settings are incompatible with swarmbook
   codes: [engine-settings-rule-out]
   means: Docker uses `live-restore`, `cluster-store` or `userns-remap`, which prevent swarm mode or the cluster's services from running. This error also occurs if a dockerd command-line option duplicates a setting that swarmbook writes to `daemon.json`. Nothing was changed.
-  fix: |
-    Find the setting in `/etc/docker/daemon.json` or with `systemctl cat docker`. Remove it and restart Docker. If the host needs the setting, remove the host from `nodes`.
   test: tests/live/test_generic.py::test_an_existing_engine_is_restored_if_it_rejects_the_new_settings
 
 images-do-not-fit:
@@ -618,8 +539,6 @@ consul-port-taken:
   title: A port that Consul needs is in use
   codes: [consul-port-taken]
   means: The usual cause is a DNS server on port 53 or another Consul agent.
-  fix: |
-    Find the program with `swarmbook ssh NODE ss -lntup` and stop it. For the API port, you can change `consul_https_port` instead. Consul always needs port 53 on the node's private address.
   test: tests/live/test_build_failures.py::test_a_consul_port_in_use_is_reported
 
 subnet-taken:
@@ -644,16 +563,12 @@ member-port-taken:
   title: A database port is in use
   codes: [member-port-taken]
   means: Another program on the node is listening on `mariadb_port`, `endpoint_writer_port` or `endpoint_reader_port`. The service was not started.
-  fix: |
-    Find the program with `swarmbook ssh NODE ss -lntp` and stop it, or choose a different port. Port 0 publishes nothing.
   test: tests/live/test_build_failures.py::test_a_database_port_in_use_is_reported_with_its_owner
 
 founding-failed:
   title: The first member failed to bootstrap
   codes: [founding-failed]
   means: An initialization script failed, or MariaDB could not start with the given settings. The incomplete data was moved aside, and no Galera cluster was created.
-  fix: |
-    Fix the problem in the quoted log. The next run bootstraps from the beginning.
   test: tests/live/test_canaries.py::test_secrets_appear_in_no_output_unless_masking_is_turned_off
 
 member-down:
@@ -701,12 +616,7 @@ refused-program:
   codes: [refused-program]
   means: The statement could change one member alone. After an upgrade, it is still allowed until no stored program contains such a statement.
   fix: |
-    Change each program that `verify` names, and then run `swarmbook run PARAMS`:
-
-    - Replace `CREATE OR REPLACE TABLE ... SELECT` with `DROP TABLE IF EXISTS` and `CREATE TABLE ... SELECT`.
-    - Remove an `ENGINE` other than InnoDB, make the table temporary, or list it in `mariadb_unreplicated`.
-    - Replace a write to a grant table with `GRANT`, `REVOKE` or `ALTER USER`.
-
+    Change each program that `verify` names to the safe form that `docs/schema.md` gives, and then run `swarmbook run PARAMS`.
     The check searches the program's text, so also remove such statements from its comments.
   test: tests/live/test_main_job.py::test_verify_names_the_objects_that_would_be_refused
 
@@ -726,10 +636,6 @@ default-changed:
   title: A default would change an existing cluster
   codes: [default-changed]
   means: The cluster runs with several writers or with manual sizing, and its parameter file does not say so. One writer would lock out the applications that write to other members, and automatic sizing would use more memory.
-  fix: |
-    To keep the cluster as it is, add `with_endpoint: false` and `mariadb_sizing: manual` to the parameter file.
-
-    To get one writer, add `with_endpoint: true`, run `swarmbook run PARAMS`, and give the applications the address that the run prints. Their writes to any other member fail from the election on.
   test: tests/unit/components/galera/test_deployed_choices.py::test_a_cluster_of_an_older_release_keeps_its_writers_until_the_file_chooses
 
 members-differ:
@@ -753,7 +659,7 @@ diverged-data:
   codes: [diverged-data]
   means: A member had transactions that the cluster lacks, so it moved its data to `forked-TIME` and rejoined with a full state transfer. The cluster is consistent, but that directory may hold the only copy of acknowledged commits.
   fix: |
-    List the directories with `swarmbook set-aside PARAMS`, and see what one holds with `--compare NODE/forked-TIME`. Repeat the changes that you need on the writer, as `docs/divergence.md` describes. Then delete the directory with `--delete NODE/forked-TIME`.
+    List the directories with `swarmbook set-aside PARAMS`. Recover the changes that you need and delete each directory, as `docs/divergence.md` describes.
   test: tests/live/test_divergence.py::test_a_diverged_data_directory_fails_verify_until_it_is_deleted
 
 set-aside-not-compared:
@@ -773,16 +679,15 @@ tables-not-replicated:
   means: Galera replicates only InnoDB tables, so the rows of any other table can differ between members. A table without a primary key is safe only if one member accepts all writes.
   fix: |
     Convert MyISAM, Aria, MEMORY and CSV tables with `mariadb_convert_tables: true`, as `docs/schema.md` describes.
-
-    For tables without a primary key, add one, or route all writes to one member: set `with_endpoint: true`, and run `swarmbook run PARAMS`. To exempt a table from these checks, list it in `mariadb_unreplicated`.
+    With `with_endpoint: false`, give every table a primary key. To exempt a table from these checks, list it in `mariadb_unreplicated`.
   test: tests/live/test_schema_objects.py::test_converting_an_existing_table_uses_the_writers_rows
 
 events-not-running:
   title: A scheduled event runs on no member, or on several
   codes: [events-not-running]
-  means: With the HAProxy endpoint, events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. Without the endpoint, a state transfer can enable an event on a second member.
+  means: Events run only on the writer. An event stays disabled if swarmbook cannot tell whether you enabled it. The event may have been imported with `DISABLE ON SLAVE`, or changed in the last second before a failover. Without the endpoint, a state transfer can enable an event on a second member.
   fix: |
-    To deploy the endpoint, set `with_endpoint: true` and run `swarmbook run PARAMS`. Then run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event.
+    Run `ALTER EVENT name ENABLE` or `ALTER EVENT name DISABLE` on the writer, as the account that owns the event. If you have set `with_endpoint: false`, first set it to `true`, and run `swarmbook run PARAMS`.
   test: tests/live/test_schema_objects.py::test_an_event_with_an_unknown_status_fails_verify
 
 too-many-connections:
@@ -799,16 +704,12 @@ writer-not-synced:
   title: The new writer is not Synced
   codes: [writer-not-synced]
   means: The chosen member is joining, is an SST donor, is disconnected, or did not catch up within 10 seconds. A Synced member is also refused while it holds table locks, for example during a dump. The writer has not changed.
-  fix: |
-    Wait until `swarmbook status PARAMS` shows the member as Synced and any dump on that member has finished, or choose a different member.
   test: tests/live/test_endpoint.py::test_a_member_that_is_not_synced_does_not_become_the_writer
 
 dump-invalid:
   title: A dump or a script cannot be imported
   codes: [dump-invalid]
   means: swarmbook tries the whole file before it loads any of it. The file is incomplete, or a statement fails, changes data with a warning, or is not allowed.
-  fix: |
-    Correct the statement that the error names. If a dump is incomplete, create it again, and check the exit code of the dump program. `docs/migrate.md` lists the refused statements.
   test: tests/live/test_migrate.py::test_an_import_is_complete_only_after_its_last_statement
 
 copy-differs:
@@ -868,8 +769,6 @@ switchover-blocked:
   title: A session blocks the switchover
   codes: [switchover-blocked]
   means: An administrator's session is changing data or holds a table lock, so the writer could not become read-only. swarmbook does not end such a session while the writer can still commit. The writer has not changed.
-  fix: |
-    Wait for the named session, or end it with `KILL ID` on the writer.
   test: tests/live/test_stalls.py::test_a_blocked_switchover_is_withdrawn
 
 no-writer:
@@ -886,24 +785,18 @@ restic-not-here:
   title: Backups require restic on the control host
   codes: [restic-not-here]
   means: restic, which encrypts and stores the backups, is not installed.
-  fix: |
-    Install restic 0.14 or later, for example with `sudo apt-get install restic`.
   test: tests/live/test_backup.py::test_backup_is_refused_without_machines_or_without_restic
 
 backup-failed:
   title: A backup failed
   codes: [backup-failed]
   means: mariadb-backup did not report `completed OK!`, or the backup or binary log stream was incomplete. No snapshot was created, and earlier snapshots are unaffected.
-  fix: |
-    Read the output quoted in the error. If a data file was unreadable, check the node's disk with `swarmbook logs PARAMS NODE`.
   test: tests/live/test_backup.py::test_a_backup_that_fails_leaves_no_snapshot
 
 repository-not-there:
   title: The backup repository was not found
   codes: [repository-not-there]
   means: The location in `backup_repository` is unreachable or contains no restic repository. The first backup creates the repository.
-  fix: |
-    Correct `backup_repository`, or mount or start its storage. The default is `backups/CLUSTER` in the project directory.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 repository-locked:
@@ -934,8 +827,6 @@ standby-of-nothing:
   title: The standby has no usable source cluster
   codes: [standby-of-nothing]
   means: "`standby_of` is empty, or the source cluster is not set up for replication. The source must have been built from this project directory."
-  fix: |
-    Set `standby_of` to the source cluster's parameter file. In that file, set `mariadb_port`, and do not turn off `mariadb_binlog_days` or `with_endpoint`. Then run `swarmbook run SOURCE_PARAMS`.
   test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
 
 standby-not-seeded:
@@ -955,7 +846,7 @@ standby-cannot-read:
     Run `swarmbook status SOURCE_PARAMS`, then check these causes:
 
     - The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to the source's `mariadb_clients`.
-    - A standby lab joins its source lab's network only if `standby_of` is set when the lab is created. Otherwise, run `swarmbook cancel PARAMS`, which deletes its data, and then `swarmbook run PARAMS`.
+    - A standby lab must have been created with `standby_of`, as `docs/standby.md` describes.
     - If the error is "Could not find GTID state requested", the standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.
     - If the error mentions a "new history", the source was restored or lost commits. See `swarmbook explain standby-diverged`.
     - If the source's CA was rotated, run `swarmbook standby PARAMS`.
@@ -967,12 +858,7 @@ standby-differs:
   codes: [standby-differs]
   means: A comparison at the same position found a difference. Typically, an administrator wrote to the standby, or a standby of release 0.6.0 or earlier missed the rows that a dump loaded into an empty table. A switchover is refused.
   fix: |
-    Save any rows that exist only on the standby. Then seed the standby again:
-
-    1. `swarmbook backup SOURCE_PARAMS`
-    2. `swarmbook restore PARAMS --of SOURCE_NAME`
-    3. `swarmbook standby PARAMS`
-
+    Save any rows that exist only on the standby. Then seed the standby again, as `docs/standby.md` describes.
     If you have repaired the difference in another way, run `swarmbook verify PARAMS --deep`.
   test: tests/live/test_takeover.py::test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to
 
@@ -999,9 +885,7 @@ standby-diverged:
   codes: [standby-diverged]
   means: After a restore, rebuild or forced recovery of the source, the standby may have transactions that the source has discarded, so it has stopped replicating. It still serves reads.
   fix: |
-    The standby may hold the only copy of the discarded transactions, so first save the data that you need.
-
-    Then run `swarmbook backup SOURCE_PARAMS`, and restore that new backup on the standby, as `docs/standby.md` describes.
+    The standby may hold the only copy of the discarded transactions, so first save the data that you need. Then seed the standby again, as `docs/standby.md` describes.
   test: tests/unit/phases/test_standby.py::test_a_standby_refuses_a_source_whose_cluster_uuid_has_changed
 
 standby-fenced:
@@ -1009,13 +893,9 @@ standby-fenced:
   codes: [standby-fenced]
   means: A switchover makes the source read-only before it promotes the standby. If the command is killed in between, neither cluster accepts writes. No cluster becomes writable by itself, because it cannot tell whether the other cluster was promoted.
   fix: |
-    Run `swarmbook status` for both clusters, and choose the case that applies:
-
-    - If neither cluster accepts writes, finish the switchover with `swarmbook standby STANDBY_PARAMS --take-over switch`.
-    - If the standby is lost or cannot catch up, set `standby_of` in the source's file to the standby's file. Then run `swarmbook standby SOURCE_PARAMS --take-over lost`, which makes the source writable again.
-    - If the standby was promoted, set `standby_of` in the same way. Then run `swarmbook standby SOURCE_PARAMS`, which makes the former source replicate.
-    - If the cluster is a lost source, back it up and make it the standby, as `docs/standby.md` describes.
-    - If the setup of a new standby was interrupted, repeat `swarmbook standby STANDBY_PARAMS`.
+    Run `swarmbook status` for both clusters, which prints the next command.
+    `docs/standby.md` describes how to finish or give up an interrupted switchover, and how to make a former source the standby.
+    If the setup of a new standby was interrupted, repeat `swarmbook standby STANDBY_PARAMS`.
   test: tests/live/test_standby_production.py::test_a_killed_switchover_is_reported_and_can_be_finished
 
 standby-lags:
@@ -1030,32 +910,24 @@ snapshot-unknown:
   title: The snapshot was not found
   codes: [snapshot-unknown]
   means: The snapshot ID is unknown or ambiguous, the backup was interrupted, or the cluster has no backups yet.
-  fix: |
-    The first step of notebook 27 lists the snapshots. Repeat the restore with `--snapshot ID`, or create a snapshot with `swarmbook backup PARAMS`.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another:
   title: The snapshot belongs to a different cluster
   codes: [snapshot-of-another]
   means: The snapshot's `cluster` or `mariadb_cluster_name` differs from yours. Nothing was changed.
-  fix: |
-    To restore it anyway, repeat the restore with `--of CLUSTER`. A repository with scheduled backups holds only one cluster, so set `backup_repository` to a separate address for every other cluster.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 snapshot-of-another-series:
   title: The snapshot is from a different MariaDB series
   codes: [snapshot-of-another-series]
   means: A snapshot is a physical backup, and mariadb-backup can only prepare backups from its own series. Nothing was changed.
-  fix: |
-    Set `mariadb_version` to the snapshot's series and restore again. To upgrade afterwards, set a newer series and run `swarmbook run PARAMS`. Downgrades are not supported.
   test: tests/live/test_upgrade.py::test_a_backup_from_another_mariadb_series_is_refused
 
 snapshot-damaged:
   title: A snapshot is damaged
   codes: [snapshot-damaged]
   means: The snapshot is truncated, has a wrong checksum, or could not be prepared. The members were not stopped, the database was not changed, and the downloaded files were removed.
-  fix: |
-    Choose a different snapshot, and repeat the restore with `--snapshot ID`. To check for further damage, run `restic -r REPOSITORY check --read-data`.
   test: tests/live/test_backup.py::test_a_damaged_snapshot_does_not_touch_the_database
 
 replay-failed:
@@ -1071,7 +943,7 @@ moment-outside:
   codes: [moment-outside]
   means: The requested time is outside the archive, or cannot be mapped to a GTID. A restore also cannot replay a period in which the cluster was a standby. See `docs/backup.md`. Nothing was changed.
   fix: |
-    The error shows the nearest point that can be restored. To include the most recent commits, run `swarmbook archive PARAMS` before you restore. Take a new backup after every restore.
+    The error shows the nearest point that can be restored. If the schedulers are off, take a new backup after every restore.
   test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes
 
 moment-behind-gap:
@@ -1086,16 +958,12 @@ restore-no-room:
   title: There is not enough disk space for the restore
   codes: [restore-no-room]
   means: A restore keeps the old data until you delete it, so each member needs free space for a full copy of the database. Nothing was changed.
-  fix: |
-    Delete the data left by earlier restores (`replaced-1`, `replaced-2` and so on, next to the data directory), or give the node a larger disk.
   test: tests/live/test_backup.py::test_an_impossible_restore_is_refused_without_changes
 
 interrupted:
   title: The run was interrupted
   codes: [interrupted]
   means: Ctrl-C or a signal aborted the current step.
-  fix: |
-    Repeat the command to continue from the cluster's current state, or use `swarmbook run --resume RUN_DIRECTORY`.
   test: tests/live/test_build_failures.py::test_an_interrupted_run_records_where_it_stopped
 
 # -- problems that only `swarmbook status` reports ---------------------------------------------------------------------

@@ -381,6 +381,7 @@ def explain(name: str | None, as_json: bool) -> None:
             next="to list the known failures: swarmbook explain",
         )
     failure = failures[name]
+    fix = failure.fix or "Follow the `next` line of the error."
     if as_json:
         say(
             json.dumps(
@@ -388,11 +389,11 @@ def explain(name: str | None, as_json: bool) -> None:
                     "name": name,
                     "title": failure.title,
                     "means": failure.means,
-                    "fix": failure.fix,
+                    "fix": fix,
                     "codes": failure.codes,
                 },
                 indent=2,
             )
         )
     else:
-        say(f"{failure.title}\n\nCause\n{failure.means}\n\nFix\n{failure.fix}")
+        say(f"{failure.title}\n\nCause\n{failure.means}\n\nFix\n{fix}")

@@ -32,7 +32,7 @@ def test_the_catalogue_has_at_least_25_well_formed_entries() -> None:
     for failure in catalog_entries():
         assert re.fullmatch(r"[a-z][a-z-]+[a-z]", failure.name)
         assert failure.title[0].isupper() and not failure.title.endswith(".") and failure.means.endswith(".")
-        assert failure.codes and "\n" not in failure.means and failure.fix
+        assert failure.codes and "\n" not in failure.means
 
 
 @pytest.mark.parametrize("failure", catalog_entries(), ids=FAILURES)
@@ -93,16 +93,16 @@ def test_docker_engine_messages_are_mapped_to_error_codes() -> None:
 def test_explain_prints_an_entry_and_suggests_a_close_name() -> None:
     run = CliRunner().invoke
     assert all(name in run(main, ["explain"]).output for name in FAILURES)
-    done = run(main, ["explain", "disk-not-empty"])
-    assert done.exit_code == 0 and FAILURES["disk-not-empty"].means in done.output and "wipe_disks" in done.output
+    done = run(main, ["explain", "subnet-taken"])
+    assert done.exit_code == 0 and FAILURES["subnet-taken"].means in done.output and "overlay_subnet" in done.output
+    assert "Follow the `next` line" in run(main, ["explain", "disk-not-empty"]).output
     assert FAILURES["somebody-works-on-it"].title in run(main, ["explain", "lock-held"]).output
     done = run(main, ["explain", "disk-not-emtpy"])
     assert done.exit_code == UsageError.exit_code and "disk-not-empty" in done.output
 
 
-def test_an_error_code_from_an_earlier_release_is_still_explained():
-    done = CliRunner().invoke(main, "swarmbook explain name-differs".split()[1:])  # noqa: SIM905
-    assert done.exit_code == 0 and FAILURES["name-differs"].title in done.output
+def test_an_entry_for_another_programs_message_has_a_fix() -> None:
+    assert [failure.name for failure in catalog_entries() if failure.foreign and not failure.fix] == []
 
 
 def test_every_problem_code_of_status_is_explained(root: Path) -> None:
@@ -111,7 +111,7 @@ def test_every_problem_code_of_status_is_explained(root: Path) -> None:
     codes = [code for row in rows for code in re.findall(r"`([a-z-]+)`", row.split("|")[3])]
     assert len(codes) > 25
     outputs = {code: CliRunner().invoke(main, ["explain", code]).output for code in codes}
-    assert [code for code, output in outputs.items() if "\nFix\n" not in output] == []
+    assert [code for code, output in outputs.items() if "\nFix\n" not in output or "`next` line" in output] == []
     for command, code in {
         "swarmbook explain operation-postponed": "operation-postponed",
         "swarmbook explain status-incomplete": "names-not-checked",
