@@ -1,23 +1,20 @@
 """Generate docs/failure-behaviour.md: the measured effect of each fault, and what to do about it."""
 
 import statistics
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from swarmbook.phases.drill.faults import FAULTS, UNCOVERED_FAULTS, Fault
+from swarmbook.phases.drill.faults import FAULTS, UNCOVERED_FAULTS
 from swarmbook.phases.drill.run import Result
 
 _PAGE_HEADER = """<!-- Written by tools/drills from docs/drills.json, measured on {date}: make drills. Do not edit. -->
 # Failure behaviour
 
-Each fault below was injected into a three-node lab with binary logs, while the [sample application](applications.md#test-with-the-sample-application) wrote through the HAProxy endpoint.
-The endpoint sends all writes to one member, the *writer*; the other members are *readers*.
+Each fault below was injected into a three-node lab with binary logs, while the [sample application](applications.md#test-with-the-sample-application) wrote through the endpoint.
 Other failure sequences [can lose data](limits.md#data-safety).
 
-To inject a fault into a lab that has the endpoint, pass its name from the table: `swarmbook drill params/lab.yaml --fault kill`.
-`make drills` runs all faults and regenerates this page.
-
-A drill also fails if it cannot show that its fault took hold.
+To inject a fault into a lab, pass its name from the table: `swarmbook drill params/lab.yaml --fault kill`.
+The drill's notebook lists the fault's expected symptoms and its recovery. `make drills` runs all faults and regenerates this page.
 
 ## Results
 
@@ -25,7 +22,7 @@ The lab's computer has {machine}.
 {seeds}
 
 - **Detected**: the time until an unaffected member saw the membership change.
-- **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the fault costs the cluster its quorum, takes two members, changes the schema or is a large transaction.
+- **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the fault costs the cluster its quorum, takes two members, changes the schema or is a large transaction. On a link that keeps failing for longer than in `flap`, pauses can add up to more.
 - **Slowest transaction**: the longest time that an acknowledged transaction took, including its retry. The client waits up to 15 s for each response, and abandons a transaction after one retry. An abandoned transaction is not counted, so a write pause can be longer than the slowest transaction.
 - **Recovered**: the time until all members were Synced in one component again. After a loss of quorum, writes can resume later than that, because the members must still elect a writer, and the clients must reconnect.
 - **Stale reads**: reads that missed an already acknowledged commit. They occur only with `wsrep_sync_wait = 0`, as in this measurement, and fail a drill.
@@ -36,12 +33,18 @@ The lab's computer has {machine}.
 The `outvoted` drill first makes the writer's data diverge, and then commits a change that the readers cannot apply.
 That commit is acknowledged, but the cluster discards it, and you must [recover it manually](divergence.md).
 
-## Faults in detail
+## After a fault
 
-Whenever the writer fails, writes pause until a new writer is elected.
-Recovery is automatic, except as noted under **Action**.
+The cluster [ends a stall](stalls.md#what-the-cluster-does-by-itself) and [restarts its members](recovery.md#how-members-start) by itself, and clients must [reconnect and retry](applications.md#handle-failovers).
+Clients that connected through a disconnected node hang until they time out.
+The database and the endpoint do not depend on Consul.
+Only these faults need an action:
 
-{faults}## Faults not covered
+| Fault | Action |
+| --- | --- |
+{actions}
+
+{warnings}## Faults not covered
 
 {not_here}{not_yet}
 """
@@ -115,9 +118,8 @@ def render_page(results: Sequence[Result], machine: Mapping[str, Any], date: str
         if seeds == 1
         else f"Times are the median and the worst of {seeds} runs, with varying start, target and duration.",
         table="\n".join([_table_row(table[0]), _table_row(["---"] * len(table[0])), *map(_table_row, table[1:])]),
-        faults="".join(
-            _fault_section(fault, [run for run in results if run.fault == name]) for name, fault in FAULTS.items()
-        ),
+        actions="\n".join(_table_row(row) for row in _action_rows()),
+        warnings="".join(f"{warning}\n\n" for warning in _warnings(results)),
         not_here="\n".join(f"- {what}. {why}" for what, why in UNCOVERED_FAULTS.items()),
         not_yet="".join(f"\n- {what}. Not yet measured." for what in unmeasured),
     )
@@ -127,15 +129,19 @@ def _table_row(cells: Sequence[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def _fault_section(fault: Fault, runs: Sequence[Result]) -> str:
-    if not runs:
-        return ""
-    symptoms = fault.symptoms.removeprefix("Writes pause until a new writer is elected.").strip()
-    lines = [line for line in (symptoms, fault.automatic_recovery) if line]
-    if fault.manual_action != "None.":
-        lines.append(f"**Action:** {fault.manual_action.removeprefix('None. ')}")
-    if not all(run.kept for run in runs):
-        lines.append(f"**Data lost:** {'; '.join(word for run in runs for word in run.wrong)}")
-    if double := max(run.double_s for run in runs):
-        lines.append(f"**Two members accepted writes at the same time for {double:.1f} s.**")
-    return "\n".join([f"### {fault.description}", "", *lines, "", ""])
+def _action_rows() -> Iterator[list[str]]:
+    """Yield each manual action once, with the names of the faults that need it."""
+    names_by_action: dict[str, list[str]] = {}
+    for name, fault in FAULTS.items():
+        if fault.manual_action != "None.":
+            names_by_action.setdefault(fault.manual_action.removeprefix("None. "), []).append(name)
+    for action, names in names_by_action.items():
+        yield [", ".join(f"`{name}`" for name in names), action]
+
+
+def _warnings(results: Sequence[Result]) -> Iterator[str]:
+    for run in results:
+        if not run.kept:
+            yield f"**Data lost in `{run.fault}`:** {'; '.join(run.wrong)}"
+        if run.double_s:
+            yield f"**In `{run.fault}`, two members accepted writes at the same time for {run.double_s:.1f} s.**"
