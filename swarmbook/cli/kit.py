@@ -92,7 +92,7 @@ def export_kit(params: Params, recipients: tuple[str, ...], out: Path, as_json: 
     """
     require_machines(params, "export-kit")
     with open_book(params) as book, book.cluster.lock("export-kit"):
-        kits.export_kit(params, repository_address(book), recipients, out)
+        kits.export_kit(book.params, repository_address(book), recipients, out)
         arguments = [word for recipient in recipients for word in ("--to", recipient)]
         record_access(book.cluster, "export-kit", shlex.join([*arguments, "--out", str(out)]))
     say(json.dumps({"kit": str(out)}) if as_json else f"wrote {out}; store it away from this computer")

@@ -416,7 +416,7 @@ REQUIREMENTS = (
     ),
     Requirement(
         "kit",
-        "a recovery kit has been exported since the nodes, secrets and repository last changed",
+        "a recovery kit has been exported since the nodes, secrets and settings last changed",
         "swarmbook export-kit PARAMS --to PUBLIC_KEY --out FILE",
         lambda facts: (facts.kit_is_current, "exported" if facts.kit_is_current else "missing or outdated"),
     ),

@@ -22,7 +22,7 @@ _COMMON = (
     "alert_smtp",
 )
 #: The parameters that describe one run of a command, and not the cluster.
-_ARGUMENTS = (
+ARGUMENTS = (
     "confirm",
     "without",
     "verify_deep",
@@ -82,6 +82,6 @@ def topic_of(name: str) -> str:
 
 def parameters_by_heading() -> dict[str, list[str]]:
     """List each parameter once: the common settings, the other settings by topic, and the arguments of commands."""
-    others = [name for name in Params.model_fields if name not in (*_COMMON, *_ARGUMENTS)]
+    others = [name for name in Params.model_fields if name not in (*_COMMON, *ARGUMENTS)]
     by_topic = {topic: [name for name in others if topic_of(name) == topic] for topic in _TOPICS}
-    return {COMMON_HEADING: list(_COMMON), **by_topic, ARGUMENTS_HEADING: list(_ARGUMENTS)}
+    return {COMMON_HEADING: list(_COMMON), **by_topic, ARGUMENTS_HEADING: list(ARGUMENTS)}

@@ -17,11 +17,12 @@ from swarmbook.base.files import write_private
 from swarmbook.base.secrets import resolve
 from swarmbook.model.formats import Format
 from swarmbook.params import Params
+from swarmbook.params.groups import ARGUMENTS
 from swarmbook.state.cluster import Cluster
 
 _FORMAT = Format("the recovery kit", 1)
 _MANIFEST = "kit.json"
-#: The file in the cluster's folder that stores the digest of its keys, secrets and repository at the last export.
+#: The file in the cluster's folder that stores the digest of its keys, secrets and settings at the last export.
 _EXPORT_DIGEST_FILE = "kit.sha256"
 #: The file in a replacement cluster's folder that names the repository of the original cluster's schedulers.
 _RESERVED_REPOSITORY_FILE = "reserved-repository"
@@ -39,6 +40,8 @@ _FILES_FOR_NEW_CLUSTER = re.compile(r"cluster/(secrets/.*password.*|pki/database
 _PARAMETERS_TO_RESET = re.compile(
     r"hosts|private_addresses|with_backups|backup_node_.*|standby_of|alert_.*|sl_ssh_key_label|restore_.*"
 )
+#: The settings that are often given with ``-p`` for one command, and that a recovery does not depend on.
+_PER_COMMAND_SETTINGS = re.compile(r".*_timeout|on_finish|on_failure")
 
 
 @dataclass(frozen=True)
@@ -99,10 +102,11 @@ def export_kit(params: Params, repository: str, recipients: Sequence[str], out: 
     for pattern in ("[4-8][0-9]_*.ipynb", "*.py"):
         files |= {f"notebooks/{file.name}": file.read_bytes() for file in (cluster.root / "notebooks").glob(pattern)}
     values, referenced = _embed_references(cluster, params)
-    digest = _digest(cluster, repository, referenced)
+    values["backup_repository"] = repository
+    digest = _digest(cluster, values, referenced)
     files |= referenced
     files[f"cluster/{_EXPORT_DIGEST_FILE}"] = digest.encode()
-    parameters = {"cluster": params.cluster, **values, "backup_repository": repository}
+    parameters = {"cluster": params.cluster, **values}
     files[_MANIFEST] = json.dumps({"format": 1, "parameters": parameters}).encode()
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w:gz") as tar:
@@ -151,7 +155,7 @@ def _embed_references(cluster: Cluster, params: Params) -> tuple[dict[str, Any],
 
 
 def is_exported(params: Params, repository: str) -> bool:
-    """Tell whether the last kit has the cluster's current nodes, keys, secrets and backup repository.
+    """Tell whether the last kit has the cluster's current nodes, keys, secrets and settings.
 
     Raises:
         UsageError: A secret or file that the parameters refer to is missing.
@@ -160,8 +164,9 @@ def is_exported(params: Params, repository: str) -> bool:
     file = cluster.folder / _EXPORT_DIGEST_FILE
     if not file.exists():
         return False
-    _, referenced = _embed_references(cluster, params)
-    return file.read_text("utf-8") == _digest(cluster, repository, referenced)
+    values, referenced = _embed_references(cluster, params)
+    values["backup_repository"] = repository
+    return file.read_text("utf-8") == _digest(cluster, values, referenced)
 
 
 def reserved_repository(cluster: Cluster) -> str:
@@ -204,11 +209,16 @@ def _files_below(folder: Path) -> Iterator[tuple[str, bytes]]:
     return ((str(file.relative_to(folder)), file.read_bytes()) for file in sorted(folder.rglob("*")) if file.is_file())
 
 
-def _digest(cluster: Cluster, repository: str, referenced: Mapping[str, bytes]) -> str:
+def _digest(cluster: Cluster, values: Mapping[str, Any], referenced: Mapping[str, bytes]) -> str:
+    settings = {
+        name: value
+        for name, value in values.items()
+        if name not in ARGUMENTS and not _PER_COMMAND_SETTINGS.fullmatch(name)
+    }
     patterns = ("cluster.json", "id_ed25519", "secrets/*", "pki/*/ca.pem")
     contents = [file.read_bytes() for pattern in patterns for file in sorted(cluster.folder.glob(pattern))]
     contents += [name.encode() + b"\0" + content for name, content in sorted(referenced.items())]
-    return hashlib.sha256(b"\0".join([repository.encode(), *contents])).hexdigest()
+    return hashlib.sha256(b"\0".join([json.dumps(settings, sort_keys=True).encode(), *contents])).hexdigest()
 
 
 def _encrypt(data: bytes, recipients: Sequence[str]) -> bytes:

@@ -94,6 +94,14 @@ def test_a_kit_is_outdated_by_another_repository_or_supplied_secret(kit, monkeyp
     assert not is_current()
 
 
+def test_a_kit_is_outdated_by_a_changed_setting_but_not_by_a_commands_arguments(kit, monkeypatch):
+    monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
+    assert is_current(verify_deep=True, without=["db1"], backup_timeout=60, on_failure="bin/notify")
+    assert not is_current(mariadb_version="10.11")
+    assert not is_current(mariadb_settings=["lower_case_table_names=1", "file:my.cnf"])
+    assert not is_current(mariadb_grants=["SELECT on app to report"])
+
+
 def test_a_new_secret_makes_the_exported_kit_out_of_date(kit, monkeypatch):
     monkeypatch.setenv("KIT_PASSWORD", PASSWORD)
     assert is_current()
