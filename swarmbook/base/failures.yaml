@@ -139,8 +139,6 @@ plan-no-longer-holds:
   title: The cluster changed after the plan was created
   codes: [plan-mismatch]
   means: The run stopped before making a change that is not in the plan. This also happens on an unchanged cluster if the `want` method of your own step uses the time or random values.
-  fix: |
-    Create, review and apply a new plan. If a step's `want` method uses the time or random values, first move them to its `apply` method.
   test: tests/live/test_book.py::test_drift_invalidates_a_saved_plan_and_is_repaired_by_a_resume
 
 cluster-not-there:
@@ -506,8 +504,6 @@ engine-does-not-start:
   title: Docker fails to start on a node
   codes: [engine-does-not-start]
   means: Common causes are a setting that this Docker version does not support, a full disk, or a file system that is incompatible with the storage driver.
-  fix: |
-    swarmbook has restored the previous settings, and restarted Docker if Docker was running before. Read the log with `swarmbook ssh NODE journalctl -u docker -n 50` and fix the cause. Then run `swarmbook run PARAMS --from 03`.
   test: tests/live/test_build_failures.py::test_an_engine_that_fails_to_start_is_reported_with_its_logs
 
 engine-stopped:
@@ -643,15 +639,9 @@ members-differ:
   codes: [members-differ]
   means: Typically, a statement was run with `wsrep_on=OFF`, an older release converted a table's character set, or a client sent one of the statements that `docs/schema.md` lists.
   fix: |
-    If `swarmbook status PARAMS` reports only that rows may differ, run `swarmbook verify PARAMS --deep`. Equal rows end the report, except for the history of a versioned table.
-
-    If only a table's collation differs, convert the table again, as `docs/divergence.md` describes.
-
-    If only an account differs, drop it, and create it again with its grants.
-
-    Otherwise, decide which member's version is correct. Save any rows that exist only on the incorrect member.
-
-    Then replace that member's data with a full state transfer, as `docs/divergence.md` describes, and run `swarmbook verify PARAMS --deep`.
+    - If `swarmbook status PARAMS` reports only that rows may differ, run `swarmbook verify PARAMS --deep`. Equal rows end the report, except for the history of a versioned table.
+    - If only an account differs, drop it, and create it again with its grants.
+    - Otherwise, save any rows that exist only on the incorrect member, and follow `docs/divergence.md`. A table whose collation differs only needs to be converted again.
   test: tests/live/test_divergence.py::test_verify_names_the_member_and_the_object_that_differ
 
 diverged-data:
@@ -667,7 +657,6 @@ set-aside-not-compared:
   codes: [set-aside-not-compared]
   means: The files of the comparison are incomplete, so the directory may hold more than they show. Do not delete it yet.
   fix: |
-    - If the disk has no room for the copy, free some space on the node, and repeat the command.
     - If a table could not be read, repeat the command, because a schema change can interrupt the reading. Check that `mariadb_settings` has the storage options with which the directory was written, such as `lower_case_table_names`.
     - If a binary log is unreadable, use the files of rows. They may lack the last commits before a crash.
     - If the server does not start, the redo log may be damaged. `docs/divergence.md` describes how to read the tables.
@@ -732,8 +721,7 @@ source-writable:
 alter-refused:
   title: A schema change was refused
   codes: [alter-refused]
-  means: A statement is invalid, has failed its trial, would give the members different rows, or is neither short nor safe to copy. A file is also refused if it cannot continue with the same result,
-    if some of its tables have been replaced, or if it was applied under another path. The refused statement has not run. Some checks run immediately before each statement, so earlier statements may have been applied.
+  means: The refused statement has not run. Some checks run immediately before each statement, so earlier statements may have been applied.
   fix: |
     Correct the problem that the error describes. If the only problem is a long write pause, you can accept the pause with `--max-pause`.
     Then repeat the command, which skips the statements that have been applied. See `docs/alter.md`.
@@ -833,9 +821,6 @@ standby-not-seeded:
   title: The standby was not restored from a backup of its source
   codes: [standby-not-seeded]
   means: Replication continues from the standby's last transaction, so the standby must start as a copy of the source. This standby has none of the source's transactions, it accepted writes or account changes of its own after a restore or a promotion, or its binary logs do not reach back to the restore.
-  fix: |
-    Back up the source cluster, then restore that backup on the standby: `swarmbook restore PARAMS --of SOURCE_NAME`.
-    If the source has scheduled events, set `event_scheduler: OFF` in the standby's `mariadb_settings` until it replicates.
   test: tests/live/test_standby.py::test_standby_is_refused_without_a_usable_source_or_backup
 
 standby-cannot-read:
@@ -848,7 +833,7 @@ standby-cannot-read:
     - The standby's nodes must reach `mariadb_port` on the source's nodes. If the source has a firewall, add the standby's network to the source's `mariadb_clients`.
     - A standby lab must have been created with `standby_of`, as `docs/standby.md` describes.
     - If the error is "Could not find GTID state requested", the standby was disconnected for longer than `mariadb_binlog_days`. Restore a new backup of the source on the standby, then run `swarmbook standby PARAMS`.
-    - If the error mentions a "new history", the source was restored or lost commits. See `swarmbook explain standby-diverged`.
+    - If the error mentions a "new history", see `swarmbook explain standby-diverged`.
     - If the source's CA was rotated, run `swarmbook standby PARAMS`.
     - If the standby's node can reach the source but its member cannot, the node's `docker_gwbridge` network may use the same subnet as the source. Run `sysctl -w net.ipv4.conf.docker_gwbridge.proxy_arp=1` on the standby's nodes. That does not help if a container has a source node's address; one of the two networks then needs another subnet.
   test: tests/live/test_standby.py::test_the_standby_takes_over_from_a_lost_source
@@ -856,7 +841,7 @@ standby-cannot-read:
 standby-differs:
   title: The standby's rows or definitions differ from its source's
   codes: [standby-differs]
-  means: A comparison at the same position found a difference. Typically, an administrator wrote to the standby, or a standby of release 0.6.0 or earlier missed the rows that a dump loaded into an empty table. A switchover is refused.
+  means: A comparison at the same position found a difference. Typically, an administrator wrote to the standby, or a standby of release 0.6.0 or earlier missed rows. A switchover is refused.
   fix: |
     Save any rows that exist only on the standby. Then seed the standby again, as `docs/standby.md` describes.
     If you have repaired the difference in another way, run `swarmbook verify PARAMS --deep`.
@@ -876,8 +861,7 @@ second-writer:
   means: The source was lost during the takeover, and its members have resumed by themselves. Writes that reach the source now never reach the promoted cluster.
   fix: |
     Run `swarmbook run SOURCE_PARAMS`, which makes the source read-only and keeps its data. Add `--without NODE` for a node that is still down.
-
-    If the takeover was a drill and the source must stay the writer, seed the standby again instead, as `docs/standby.md` describes.
+    If the takeover was a drill and the source must stay the writer, follow `docs/standby.md` instead.
   test: tests/live/test_takeover.py::test_a_lost_source_does_not_stay_a_second_writer
 
 standby-diverged:
@@ -891,7 +875,7 @@ standby-diverged:
 standby-fenced:
   title: The standby command has left a cluster read-only
   codes: [standby-fenced]
-  means: A switchover makes the source read-only before it promotes the standby. If the command is killed in between, neither cluster accepts writes. No cluster becomes writable by itself, because it cannot tell whether the other cluster was promoted.
+  means: A switchover makes the source read-only before it promotes the standby. If the command is killed in between, neither cluster accepts writes.
   fix: |
     Run `swarmbook status` for both clusters, which prints the next command.
     `docs/standby.md` describes how to finish or give up an interrupted switchover, and how to make a former source the standby.
@@ -942,8 +926,6 @@ moment-outside:
   title: The point in time is outside the archive
   codes: [moment-outside]
   means: The requested time is outside the archive, or cannot be mapped to a GTID. A restore also cannot replay a period in which the cluster was a standby. See `docs/backup.md`. Nothing was changed.
-  fix: |
-    The error shows the nearest point that can be restored. If the schedulers are off, take a new backup after every restore.
   test: tests/live/test_backup.py::test_an_unreachable_point_in_time_is_refused_without_changes
 
 moment-behind-gap:

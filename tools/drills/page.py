@@ -20,12 +20,11 @@ The drill's notebook lists the fault's expected symptoms and its recovery. `make
 
 The lab's computer has {machine}.
 {seeds}
-
+{stale_reads}
 - **Detected**: the time until an unaffected member saw the membership change.
 - **Write pause**: the longest time without an acknowledged commit. More than 15 s fails the drill, unless the fault costs the cluster its quorum, takes two members, changes the schema or is a large transaction. On a link that keeps failing for longer than in `flap`, pauses can add up to more.
 - **Slowest transaction**: the longest time that an acknowledged transaction took, including its retry. The client waits up to 15 s for each response, and abandons a transaction after one retry. An abandoned transaction is not counted, so a write pause can be longer than the slowest transaction.
 - **Recovered**: the time until all members were Synced in one component again. After a loss of quorum, writes can resume later than that, because the members must still elect a writer, and the clients must reconnect.
-- **Stale reads**: reads that missed an already acknowledged commit. They occur only with `wsrep_sync_wait = 0`, as in this measurement, and fail a drill.
 - **Lost**: acknowledged commits missing from any member afterwards. Every commit was checked.
 
 {table}
@@ -48,6 +47,8 @@ Only these faults need an action:
 
 {not_here}{not_yet}
 """
+#: With current reads, a stale read fails a drill.
+_STALE_READS = "The members ran without [current reads](applications.md#reads-are-current).\n"
 
 
 def result_rows(results: Sequence[Result]) -> list[list[str]]:
@@ -62,7 +63,6 @@ def result_rows(results: Sequence[Result]) -> list[list[str]]:
             "Recovered",
             "Commits",
             "Retried",
-            "Stale reads",
             "Lost",
         ]
     ]
@@ -79,7 +79,6 @@ def result_rows(results: Sequence[Result]) -> list[list[str]]:
                     _format_seconds([run.whole_s for run in runs]),
                     str(sum(run.acknowledged for run in runs)),
                     str(sum(run.again for run in runs)),
-                    f"{sum(run.stale for run in runs)} of {sum(run.reads for run in runs)}",
                     _describe_loss(name, runs),
                 ]
             )
@@ -117,6 +116,7 @@ def render_page(results: Sequence[Result], machine: Mapping[str, Any], date: str
         seeds="Each fault was run once."
         if seeds == 1
         else f"Times are the median and the worst of {seeds} runs, with varying start, target and duration.",
+        stale_reads=_STALE_READS if any(run.stale for run in results) else "",
         table="\n".join([_table_row(table[0]), _table_row(["---"] * len(table[0])), *map(_table_row, table[1:])]),
         actions="\n".join(_table_row(row) for row in _action_rows()),
         warnings="".join(f"{warning}\n\n" for warning in _warnings(results)),

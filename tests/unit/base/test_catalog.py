@@ -107,8 +107,8 @@ def test_an_entry_for_another_programs_message_has_a_fix() -> None:
 
 def test_every_problem_code_of_status_is_explained(root: Path) -> None:
     manual = (root / "docs" / "commands.md").read_text()
-    rows = manual.partition("| Layer | Requirement | Codes |")[2].partition("\n\n")[0].splitlines()[2:]
-    codes = [code for row in rows for code in re.findall(r"`([a-z-]+)`", row.split("|")[3])]
+    rows = manual.partition("| Layer | Codes |")[2].partition("\n\n")[0].splitlines()[2:]
+    codes = [code for row in rows for code in re.findall(r"`([a-z-]+)`", row.split("|")[2])]
     assert len(codes) > 25
     outputs = {code: CliRunner().invoke(main, ["explain", code]).output for code in codes}
     assert [code for code, output in outputs.items() if "\nFix\n" not in output or "`next` line" in output] == []
