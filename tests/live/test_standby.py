@@ -66,7 +66,7 @@ def two(make_lab: Callable[..., Lab]) -> LabPair:
     return LabPair(first, second)
 
 
-def write(lab: Lab, *statements: str) -> None:
+def write(lab: Lab, *statements: str, timeout: float = 60) -> None:
     """Run each statement on whichever member accepts writes. Retry, because a machine may still be starting."""
     for sql in statements:
         output: dict[str, str] = {}
@@ -80,7 +80,7 @@ def write(lab: Lab, *statements: str) -> None:
                     output[node] = str(error)
             return False
 
-        until(done, timeout=60, why=lambda sql=sql, output=output: f"{sql}: {output}")
+        until(done, timeout=timeout, why=lambda sql=sql, output=output: f"{sql}: {output}")
 
 
 def takes_writes(lab: Lab) -> list[str]:

@@ -9,7 +9,7 @@ from swarmbook.components.galera.data import data_folder
 from swarmbook.model.gtids import highest_seqno
 from swarmbook.params import Params
 
-from .conftest import until
+from .conftest import BOUND_S, until
 from .interruptions import interrupt_and_finish, planned_points
 from .pages import commands_of, type_commands
 from .test_standby import LabPair, rows, takes_writes, write
@@ -219,7 +219,8 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     write(far, "INSERT INTO kept VALUES (2)")
     for node in near.params["nodes"]:
         near.machine(node).start()
-    write(near, "INSERT INTO kept VALUES (99)")
+    # A worker's engine that finds the manager's gossip port closed retries after 60 s. Names follow up to 30 s later.
+    write(near, "INSERT INTO kept VALUES (99)", timeout=BOUND_S)
 
     names = {
         "params/near.yaml": near.file(),
