@@ -42,10 +42,11 @@ RUN set -eu; \
     compile() { gcc -O2 -Wall -Werror -s -shared -fPIC "$@"; }; \
     compile -o /usr/lib/galera/safe_tls_shutdown.so /usr/share/swarmbook/safe_tls_shutdown.c -l:libssl.so.3 -l:libcrypto.so.3; \
     if [ "$CORRECTIONS" = yes ]; then \
-        compile -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server -o /usr/lib/mysql/plugin/force_binlog.so /usr/share/swarmbook/logging_plugin.c; \
         compile -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server -o /usr/lib/mysql/plugin/prefer_innodb.so /usr/share/swarmbook/query_plugin.c; \
         compile -I usr/include/mariadb/server -o /usr/lib/galera/safe_ddl.so /usr/share/swarmbook/provider.c \
             -Wl,--no-as-needed /usr/lib/galera/libgalera_smm.so -Wl,-rpath,/usr/lib/galera; \
+        compile -DMYSQL_DYNAMIC_PLUGIN -I usr/include/mariadb/server -o /usr/lib/mysql/plugin/force_binlog.so /usr/share/swarmbook/logging_plugin.c \
+            /usr/lib/galera/safe_ddl.so; \
     fi; \
     cp -rL /usr/share/zoneinfo zoneinfo; \
     rm -rf zoneinfo/right zoneinfo/posix; \

@@ -31,14 +31,9 @@ static identity *identity_of(MYSQL_THD thd)
   return found->host == thd_priv_host(thd, &length) ? found : NULL;
 }
 
-static unsigned int error_of(MYSQL *connection, const char *sql)
+static void prepare_in(MYSQL *connection, void *argument)
 {
-  sql_service_handler.mysql_real_query_func(connection, sql, strlen(sql));
-  return sql_service_handler.mysql_errno_func(connection);
-}
-
-static void prepare_in(MYSQL *connection, trial *asked)
-{
+  trial *asked = argument;
   identity *own = identity_of(((protocol *) connection->thd)->thd), *account = identity_of(asked->c->thd), saved;
   table_name current = default_database(asked->c);
   char use[sizeof(sql_name) + 4];
@@ -54,33 +49,20 @@ static void prepare_in(MYSQL *connection, trial *asked)
   *own = saved;
 }
 
-static void *run_trial(void *asked)
-{
-  MYSQL *connection;
-  my_thread_init();
-  if ((connection = sql_service_handler.mysql_init_func(NULL)))
-  {
-    if (sql_service_handler.mysql_real_connect_local_func(connection)) prepare_in(connection, asked);
-    sql_service_handler.mysql_close_func(connection);
-  }
-  my_thread_end();
-  return NULL;
-}
-
 /* Returns the error of PREPARE with the account's privileges and the `added` ones, or 0. The caller must have the turn (see ddl_turns.h). */
-static unsigned int prepare_as_account(const change *c, privileges added, token text, const char *character_set)
+static unsigned int prepare_as_account(const change *c, privileges added, token text)
 {
   trial asked = {c, added, "", malloc(2 * length_of(text) + 32), ER_OUT_OF_RESOURCES};
   char *p = asked.prepare;
-  pthread_t thread;
   if (!p) return asked.error;
   snprintf(asked.settings, sizeof asked.settings,
            "SET lock_wait_timeout = 3, max_statement_time = 0, character_set_client = %s, collation_connection = %.64s, sql_mode = %llu",
-           character_set, value_of(c->thd, VARIABLE("collation_connection"), KEYWORDS, SHOW_OPT_SESSION).text, sql_mode_of(c->thd));
+           client_collation(c->thd)->character_set, value_of(c->thd, VARIABLE("collation_connection"), KEYWORDS, SHOW_OPT_SESSION).text,
+           sql_mode_of(c->thd));
   p += sprintf(p, "PREPARE trial FROM X'");
   for (; text.start < text.end; text.start++) p += sprintf(p, "%02x", (unsigned char) *text.start);
   strcpy(p, "'");
-  if (!pthread_create(&thread, NULL, run_trial, &asked)) pthread_join(thread, NULL);
+  run_in_new_session((task) {prepare_in, &asked});
   free(asked.prepare);
   return asked.error;
 }

@@ -4,18 +4,15 @@
   The rules for untrusted input in tokens.h also apply here.
 */
 #pragma once
+#include <stdlib.h>
 #include "text_search.h"
-
-#define TABLESPACE_REFUSAL "DISCARD TABLESPACE is not replicated. Use TRUNCATE, and import the rows"
-#define PARTITIONED_SELECT_REFUSAL \
-  "this version does not replicate CREATE ... SELECT for a partitioned table. Use CREATE TABLE, and then INSERT ... SELECT"
 
 /* How the rows that ALTER TABLE writes can differ between members, in order of severity. */
 typedef enum
 {
   SAME_ROWS,
   DEPENDS_ON_ROW_ORDER, /* only a primary key gives the members the same order */
-  UNKNOWN_ROWS,
+  ADDS_COUNTER,         /* a new AUTO_INCREMENT column also continues an old counter, which differs between members */
   DIFFERENT_ROWS
 } row_effect;
 
@@ -47,6 +44,28 @@ static inline token find_outer(const query *q, token t, const char *word)
 {
   for (long depth = 0; !ends_statement(t) && (depth || !is(t, word)); t = after(q, t)) depth += is(t, "(") - is(t, ")");
   return ends_statement(t) ? (token) {q->end, q->end} : t;
+}
+
+static inline int has_token(const query *q, token t, const char *word)
+{
+  while (!ends_statement(t) && !is(t, word)) t = after(q, t);
+  return !ends_statement(t);
+}
+
+static inline int has_phrase(const query *q, token t, const char *first, const char *second)
+{
+  while (!ends_statement(t) && !(is(t, first) && is(after(q, t), second))) t = after(q, t);
+  return !ends_statement(t);
+}
+
+typedef struct { token database, name; } qualified_name;
+
+/* Reads the name after a keyword such as TABLE. Its database is empty if the statement omits it. */
+static inline qualified_name read_table(const query *q, token keyword)
+{
+  token t = after(q, keyword);
+  while (IS_ANY(t, "IF", "NOT", "EXISTS")) t = after(q, t);
+  return is(after(q, t), ".") ? (qualified_name) {t, after(q, after(q, t))} : (qualified_name) {{q->end, q->end}, t};
 }
 
 static inline statement read_statement(const query *q, char *start)
@@ -89,18 +108,12 @@ static inline int has_existence_clause(const query *q, const statement *s)
 /* Returns the end of the number that begins with the token `t`, or NULL. A number such as +1.5e-3 consists of several tokens. */
 static inline char *end_of_number(const query *q, token t)
 {
-  char *p;
+  char text[100], *end;
   if (is(t, "+")) t = after(q, t);
-  p = t.start + is(t, ".");
-  if (p == q->end || !is_digit(*p)) return NULL;
-  if (starts(t.start, t.end, "0x")) return t.end;
-  while (p < q->end && (is_digit(*p) || *p == '.')) p++;
-  if (starts(p, q->end, "e"))
-  {
-    char *exponent = p + 1 + (starts(p, q->end, "e+") || starts(p, q->end, "e-"));
-    while (exponent < q->end && is_digit(*exponent)) p = ++exponent;
-  }
-  return p;
+  if (is_empty(t) || !(is_digit(*t.start) || is(t, "."))) return NULL;
+  snprintf(text, sizeof text, "%.*s", (int) (q->end - t.start), t.start);
+  strtod(text, &end);
+  return end > text ? t.start + (end - text) : NULL;
 }
 
 /* Returns the first clause NOWAIT or WAIT n after the token `t`, or an empty token. */
@@ -122,13 +135,10 @@ static inline token find_wait_clause(const query *q, const statement *s, token t
   return none;
 }
 
-/* Returns the number of clauses. */
-static inline int erase_wait_clauses(const query *q, char *start)
+static inline void erase_wait_clauses(const query *q, char *start)
 {
   statement s = read_statement(q, start);
-  int count = 0;
-  for (token wait = is_empty(s.object) ? s.verb : s.object; !is_empty(wait = find_wait_clause(q, &s, wait)); count++) erase(q, wait);
-  return count;
+  for (token wait = is_empty(s.object) ? s.verb : s.object; !is_empty(wait = find_wait_clause(q, &s, wait));) erase(q, wait);
 }
 
 static inline row_effect worse(row_effect a, row_effect b)
@@ -149,202 +159,100 @@ static inline row_effect effect_of_token(const query *q, token last, token t)
   return DIFFERENT_ROWS;
 }
 
-/* Tells whether text that could not be split into tokens may call one of member_functions. */
-static inline int may_call_member_function(const char *p, const char *end)
-{
-  for (; p < end; p++)
-  {
-    if (*p == '@' || starts(p, end, "AUTO_INCREMENT") || starts(p, end, "SERIAL") || starts(p, end, "VALUE")) return 1;
-    for (const char *const *name = member_functions; *name; name++)
-      if (starts(p, end, *name)) return 1;
-  }
-  return 0;
-}
-
+/* Returns the name that a clause gives its column. */
 static inline token column_name(const query *q, token keyword)
 {
   token name = after(q, keyword);
   while (IS_ANY(name, "COLUMN", "IF", "NOT", "EXISTS", "(")) name = after(q, name);
-  return unquoted(name);
+  return is(keyword, "CHANGE") ? after(q, name) : name;
 }
-
-typedef struct
-{
-  int (*has_column)(void *table, token name);
-  /* Tells whether a column other than `except` is AUTO_INCREMENT. Its next value differs between members. */
-  int (*has_counter)(void *table, token except);
-  void *table;
-  int has_insert_id; /* the session has chosen its next AUTO_INCREMENT value */
-} altered_table;
 
 /* SERIAL is also a valid name. The type follows the column's name, or stands in SERIAL DEFAULT VALUE. */
-static inline int is_serial_type(const query *q, token column, token last, token serial)
-{
-  token following = after(q, serial);
-  if (is(following, "DEFAULT") && is(after(q, following), "VALUE")) return 1;
-  return unquoted(last).start == column.start && !IS_ANY(last, "INDEX", "KEY", "UNIQUE", "CONSTRAINT") && !is(following, "(");
-}
-
-static inline int is_same_name(token a, token b)
-{
-  return a.end - a.start == b.end - b.start && !strncasecmp(a.start, b.start, a.end - a.start);
-}
-
-/* Returns the name after `name`, with any quotes removed from both. */
-static inline token name_after(const query *q, token name)
-{
-  return unquoted(next(q, name.end + is_quote(name.start[-1])));
-}
-
-/* Tells whether a clause may remove a column's name. CHANGE can also repeat the name. */
-static inline int removes_name(const query *q, token keyword)
-{
-  token name = column_name(q, keyword);
-  if (is(keyword, "CHANGE")) return is_empty(name) || !is_same_name(name, name_after(q, name));
-  return is(keyword, "DROP") || is(keyword, "RENAME");
-}
-
-static inline row_effect effect_of_numbering(const altered_table *table, int is_new_column, token dropped_column)
-{
-  if (table->has_insert_id) return DIFFERENT_ROWS;
-  return is_new_column && table->has_counter(table->table, dropped_column) ? UNKNOWN_ROWS : DEPENDS_ON_ROW_ORDER;
-}
-
-/* Classifies an ALTER TABLE statement. Only a new column fills the existing rows with its default. */
-static inline row_effect effect_on_rows(const query *q, const statement *s, const altered_table *table)
-{
-  enum { OTHER, ADD, ADD_IF_MISSING, EDIT } clause = OTHER;
-  row_effect effect = s->ignore ? DEPENDS_ON_ROW_ORDER : SAME_ROWS;
-  row_effect on_existing_columns = SAME_ROWS; /* counts only if the statement replaces a column */
-  int adds = 0, removes = 0, in_list = 0, in_default = 0, is_new = -1;
-  long depth = 0;
-  token column = s->object, typed_name = s->object, last = s->object, dropped = {q->end, q->end};
-  for (token t = after(q, last); !is_empty(t); last = t, t = after(q, t))
-  {
-    row_effect found = SAME_ROWS;
-    int is_keyword = !depth && !is(last, ".");
-    depth += is(t, "(") - is(t, ")");
-    removes |= is_keyword && IS_ANY(t, "DROP", "CHANGE", "RENAME") && removes_name(q, t);
-    if (is_keyword && is(t, "DROP") && !IS_ANY(after(q, t), "PRIMARY", "INDEX", "KEY", "FOREIGN", "CONSTRAINT")) dropped = column_name(q, t);
-    if (is_keyword && clause == OTHER && IS_ANY(t, "ADD", "ALTER", "CHANGE", "MODIFY"))
-    {
-      token first = is(after(q, t), "COLUMN") ? after(q, after(q, t)) : after(q, t);
-      clause = !is(t, "ADD") ? EDIT : is(first, "IF") ? ADD_IF_MISSING : ADD;
-      adds |= clause != EDIT;
-      while (IS_ANY(first, "IF", "NOT", "EXISTS")) first = after(q, first);
-      in_list = is(first, "(");
-      column = column_name(q, t);
-      typed_name = is(t, "CHANGE") && !is_empty(column) ? name_after(q, column) : column;
-      is_new = -1;
-    }
-    else if (is(t, ",") && !depth) clause = OTHER, in_default = 0;
-    else if (is(t, ",") && depth == 1 && in_list) column = typed_name = column_name(q, t), is_new = -1, in_default = 0;
-    else if (clause == OTHER) continue;
-    else if (IS_ANY(t, "REFERENCES", "CHECK", "AFTER", "PARTITION")) in_default = 0;
-    else if (is(t, "AUTO_INCREMENT") || (is(t, "SERIAL") && is_serial_type(q, typed_name, last, t)))
-    {
-      row_effect numbering = effect_of_numbering(table, clause != EDIT, dropped);
-      if (clause == ADD_IF_MISSING && table->has_column(table->table, column)) on_existing_columns = worse(on_existing_columns, numbering);
-      else effect = worse(effect, numbering);
-    }
-    else if (is(t, "DEFAULT")) in_default = 1;
-    else if (in_default) found = effect_of_token(q, last, t);
-    if (found == SAME_ROWS) continue;
-    if (is_new < 0) is_new = clause == ADD || !table->has_column(table->table, column);
-    if (is_new && adds) effect = worse(effect, found);
-    else if (clause == ADD_IF_MISSING) on_existing_columns = worse(on_existing_columns, found);
-    else if (adds && removes) effect = worse(effect, UNKNOWN_ROWS);
-  }
-  if (removes) effect = worse(effect, on_existing_columns);
-  if (skip_comments(q, last.end) == q->end || !may_call_member_function(last.end, q->end)) return effect;
-  return worse(effect, UNKNOWN_ROWS);
-}
-
-static const char *const schedule_keywords[] = {
-  "AT", "EVERY", "STARTS", "ENDS", "INTERVAL", "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME", "LOCALTIME", "LOCALTIMESTAMP",
-  "UTC_TIMESTAMP", "UTC_DATE", "UTC_TIME", "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE", "SECOND", "MICROSECOND", "CASE", "WHEN",
-  "THEN", "ELSE", "END", "AND", "OR", "XOR", "NOT", "IS", "NULL", "TRUE", "FALSE", "BETWEEN", "LIKE", "DIV", "MOD", "AS", "FROM", "DATE", "TIME",
-  "DATETIME", "SIGNED", "UNSIGNED", "INTEGER", "INT", "CHAR", "DECIMAL", "DOUBLE", "FLOAT", "BINARY", "COLLATE", "USING", "CHARSET", "CHARACTER",
-  "SET", "IN", "REGEXP", "RLIKE", "ESCAPE", "FOR", "BOTH", "LEADING", "TRAILING", NULL};
-
-/* Tells whether a token of a schedule is a name. It can then only be a variable of a stored program. */
-static inline int is_program_variable(const query *q, token last, token t)
+static inline int numbers_rows(const query *q, token column, token last, token t)
 {
   token following = after(q, t);
-  char *underscore = memchr(t.start, '_', t.end - t.start);
-  if (*t.start != '`' && (!in_word(*t.start) || is_digit(*t.start))) return 0;
-  if (is(following, "(") || (!is_empty(following) && is_quote(*following.start))) return 0;
-  if (IS_ANY(last, "COLLATE", "USING", "AS", "CHARSET", "SET") || starts(t.start, t.end, "SQL_TSI_")) return 0;
-  /* A unit such as DAY_HOUR */
-  if (underscore && is_any((token) {t.start, underscore}, schedule_keywords) && is_any((token) {underscore + 1, t.end}, schedule_keywords)) return 0;
-  return !is_any(t, schedule_keywords);
+  if (!is(t, "SERIAL")) return is(t, "AUTO_INCREMENT");
+  if (is(following, "DEFAULT") && is(after(q, following), "VALUE")) return 1;
+  return last.start == column.start && !IS_ANY(last, "INDEX", "KEY", "UNIQUE", "CONSTRAINT") && !is(following, "(");
 }
 
+/* Classifies an ALTER TABLE statement. Only a new column fills the existing rows with its default, which any clause can set. */
+static inline row_effect effect_on_rows(const query *q, const statement *s)
+{
+  row_effect effect = s->ignore ? DEPENDS_ON_ROW_ORDER : SAME_ROWS, of_defaults = SAME_ROWS;
+  token none = {q->end, q->end}, clause = none, column = none, last = s->object;
+  int adds = 0, in_default = 0;
+  long depth = 0;
+  for (token t = after(q, last); !is_empty(t); last = t, t = after(q, t))
+  {
+    depth += is(t, "(") - is(t, ")");
+    if (is_empty(clause) && !depth && !is(last, ".") && IS_ANY(t, "ADD", "ALTER", "CHANGE", "MODIFY"))
+    {
+      clause = t;
+      column = column_name(q, t);
+      adds |= is(t, "ADD");
+    }
+    else if (is(t, ",") && !depth) clause = none, in_default = 0;
+    else if (is_empty(clause)) continue;
+    else if (is(t, ",") && depth == 1) column = after(q, t);
+    else if (IS_ANY(t, "REFERENCES", "CHECK", "AFTER", "PARTITION")) in_default = 0;
+    else if (numbers_rows(q, column, last, t)) effect = worse(effect, is(clause, "ADD") ? ADDS_COUNTER : DEPENDS_ON_ROW_ORDER);
+    else if (is(t, "DEFAULT")) in_default = 1;
+    else if (in_default) of_defaults = worse(of_defaults, effect_of_token(q, last, t));
+  }
+  /* The tokens have ended early. */
+  if (skip_comments(q, last.end) != q->end) return DIFFERENT_ROWS;
+  return adds ? worse(effect, of_defaults) : effect;
+}
+
+/* In a stored program, any other word of a schedule could be a variable, unless it is a function. */
+static const char *const schedule_keywords[] = {
+  "AT", "EVERY", "STARTS", "ENDS", "INTERVAL", "CURRENT_TIMESTAMP", "CURRENT_DATE", "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE",
+  "SECOND", NULL};
+
 /* Tells whether the members would compute different times for CREATE EVENT or ALTER EVENT. */
-static inline int has_member_schedule(const query *q, const statement *s)
+static inline int has_member_schedule(const query *q, const statement *s, int is_in_program)
 {
   token last = s->object, t = after(q, last);
   while (!is_empty(t) && !is(t, "DO") && !(is(last, "ON") && is(t, "SCHEDULE"))) last = t, t = after(q, t);
   if (!is(t, "SCHEDULE")) return 0;
   for (last = t, t = after(q, t); !ends_statement(t); last = t, t = after(q, t))
   {
+    int is_word = is_name(t) && *t.start != '\'' && !is_digit(*t.start);
     if (IS_ANY(t, "DO", "ON", "RENAME", "ENABLE", "DISABLE", "COMMENT")) break;
     if (effect_of_token(q, last, t) == DIFFERENT_ROWS) return 1;
-    /* A stored program cannot contain CREATE EVENT. */
-    if (is(s->verb, "ALTER") && is_program_variable(q, last, t)) return 1;
+    if (is_in_program && is_word && !is_any(t, schedule_keywords) && !is(after(q, t), "(")) return 1;
   }
   return 0;
 }
 
-/* Tells whether a statement names the character set utf8 or one of its collations, whose meaning depends on old_mode. */
-static inline int names_utf8(const query *q, const statement *s)
+/* A statement of BEGIN NOT ATOMIC is cut out of the query, which can leave one end of an executable comment. */
+static inline int may_have_half_comment(query q, token text)
 {
-  for (token t = s->verb; !is_empty(t); t = after(q, t))
-    if (IS_ANY(unquoted(t), "utf8", "_utf8") || starts(unquoted(t).start, t.end, "utf8_")) return 1;
-  return 0;
-}
-
-static inline int has_token(const query *q, token t, const char *word)
-{
-  while (!ends_statement(t) && !is(t, word)) t = after(q, t);
-  return !ends_statement(t);
+  q.end = text.end;
+  q.keeps_comment_end = 1;
+  if (contains(text, "/*!") || contains(text, "/*M!") || contains(text, "*/*")) return 1;
+  return q.ascii_trail_bytes ? contains(text, "*/") : has_phrase(&q, next(&q, text.start), "*", "/");
 }
 
 /* Tells whether CREATE TABLE takes its rows from SELECT or VALUES. A partition has VALUES IN or VALUES LESS THAN. */
 static inline int has_query(const query *q, const statement *s)
 {
-  for (token t = s->object; !ends_statement(t); t = after(q, t))
-    if (is(t, "SELECT") || (is(t, "VALUES") && is(after(q, t), "("))) return 1;
-  return 0;
+  return has_token(q, s->object, "SELECT") || has_phrase(q, s->object, "VALUES", "(");
 }
 
 static inline int replaces_with_query(const query *q, const statement *s)
 {
   token or = after(q, s->verb);
-  return is_statement(s, "CREATE", "TABLE") && is(or, "OR") && is(after(q, after(q, or)), "TABLE") && has_query(q, s);
+  return is(s->verb, "CREATE") && is(or, "OR") && is(after(q, after(q, or)), "TABLE") && has_query(q, s);
 }
 
-/* The provider does not see the columns of CREATE TABLE ... SELECT, so it cannot check them: see zoned_columns.h. */
-static inline int selects_into_generated_column(const query *q, const statement *s)
+/* The provider does not see the columns of CREATE TABLE ... SELECT, so it cannot check their expressions and sequences. */
+static inline int selects_into_computed_column(const query *q, const statement *s)
 {
   long depth = 0;
-  if (!is(after(q, s->verb), "TABLE") || !has_query(q, s)) return 0;
+  if (!is(s->verb, "CREATE") || !is(after(q, s->verb), "TABLE") || !has_query(q, s)) return 0;
   for (token t = s->object; !ends_statement(t) && !IS_ANY(t, "SELECT", "WITH"); t = after(q, t))
-    if ((depth += is(t, "(") - is(t, ")")) && is(t, "AS") && is(after(q, t), "(")) return 1;
+    if ((depth += is(t, "(") - is(t, ")")) && (IS_ANY(t, "NEXTVAL", "NEXT") || (is(t, "AS") && is(after(q, t), "(")))) return 1;
   return 0;
-}
-
-/* Returns the reason for refusing a statement on a table that would not reach the provider, or NULL. */
-static inline const char *find_unreplicated(const query *q, const statement *s, int is_administrator)
-{
-  token partition;
-  if (!is(s->object, "TABLE")) return NULL;
-  if (is(s->verb, "ALTER") && !is_administrator && is(after(q, find_outer(q, s->object, "DISCARD")), "TABLESPACE"))
-    return TABLESPACE_REFUSAL;
-  if (!is(s->verb, "CREATE")) return NULL;
-  if (!is_administrator && selects_into_generated_column(q, s))
-    return "they might compute a generated column differently. Use CREATE TABLE, and then INSERT ... SELECT";
-  if (q->version >= 110000) return NULL;
-  partition = find_outer(q, s->object, "PARTITION");
-  return is(after(q, partition), "BY") && has_token(q, partition, "SELECT") ? PARTITIONED_SELECT_REFUSAL : NULL;
 }

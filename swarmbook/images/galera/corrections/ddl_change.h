@@ -1,6 +1,5 @@
 /* What provider.c knows about a schema change before it is replicated. */
 #pragma once
-#include "ambiguous_text.h"
 #include "ddl_analysis.h"
 #include "ddl_settings.h"
 #include "table_queries.h"
@@ -15,12 +14,15 @@ typedef struct
   MYSQL_THD thd;
   const wsrep_key *keys;
   size_t key_count;
-  const char *command;  /* see command_of */
-  int is_administrator; /* the account has SET USER, with which it can act as any other */
+  const char *command;      /* see command_of */
+  int is_administrator;     /* the account has SET USER, with which it can act as any other */
   query_event event;
-  query q;              /* the text that the server would replicate */
+  token sent;               /* the text that the client sent */
+  statement as_sent;
+  int has_existence_clause; /* in that text */
+  token text;               /* the text to replicate: that of the client, or the server's version in the event */
+  query q;                  /* reads the server's version */
   statement replicated;
-  token sent;           /* the text that the client sent */
   row_effect effect;
 } change;
 
@@ -45,30 +47,12 @@ static inline int changes_rows(const change *c)
   return IS_COMMAND(c, "insert", "insert_select", "replace", "replace_select", "update", "update_multi", "delete", "delete_multi", "load");
 }
 
-static inline int is_same_table(const table_name *a, const table_name *b)
-{
-  return !strcmp(a->database, b->database) && !strcmp(a->name, b->name);
-}
-
-/* Returns the session's database without a table. In the event, it and a null byte precede the statement. */
+/* Returns the session's database without a table. In the event, it follows the status variables. */
 static inline table_name default_database(const change *c)
 {
   table_name current = {"", ""};
-  int length = read_integer(c->event.start + DATABASE_SIZE_OFFSET, 1);
-  snprintf(current.database, sizeof current.database, "%.*s", length, c->event.text.start - 1 - length);
+  snprintf(current.database, sizeof current.database, "%s", c->event.status.end);
   return current;
-}
-
-/* Tells whether the tokens of the statement that c->q reads are the server's. */
-static inline int can_read(const change *c)
-{
-  return is_readable(&c->q, c->q.end == c->sent.end ? c->sent : c->event.text, sends_utf8(c->thd));
-}
-
-/* Returns the reason for refusing a statement whose privileges depend on a part that cannot be read, or NULL. */
-static inline const char *check_unreadable(const change *c)
-{
-  return c->is_administrator ? NULL : "the statement's privileges cannot be checked. Send it in UTF-8, and without comments or backslashes";
 }
 
 /* Stores a name as the server does, in UTF-8. Returns 0 if that is not certain. */
@@ -78,18 +62,15 @@ static inline int decode_name(const change *c, token t, char *name, size_t size)
   unsigned int errors = 0;
   size_t length;
   if (is_empty(t) || (has_escapes(&c->q, *t.start) && contains(t, "\\"))) return 0;
-  for (char *p = t.start; p < t.end; p++)
-    if (!*p) return 0;
   if (!copy_unquoted(t, bytes, sizeof bytes)) return 0;
   length = my_convert(name, size - 1, &my_charset_utf8mb3_general_ci, bytes, strlen(bytes), client_collation(c->thd), &errors);
   name[length] = 0;
   return !errors;
 }
 
-/* `database` is empty for the session's database. */
-static inline int decode_table(const change *c, token database, token name, table_name *table)
+static inline int decode_table(const change *c, qualified_name written, table_name *table)
 {
   *table = default_database(c);
-  if (!is_empty(database) && !decode_name(c, database, table->database, sizeof table->database)) return 0;
-  return decode_name(c, name, table->name, sizeof table->name);
+  if (!is_empty(written.database) && !decode_name(c, written.database, table->database, sizeof table->database)) return 0;
+  return decode_name(c, written.name, table->name, sizeof table->name);
 }

@@ -1,31 +1,23 @@
-/* The schema changes that would leave the members different. A reason continues the message in REFUSAL. */
+/* The schema changes that would leave the members different. */
 #pragma once
-#include "ddl_change.h"
+#include "ddl_turns.h"
 #include "invalid_foreign_keys.h"
+#include "parser_settings.h"
 #include "unreplicated_tables.h"
 #include "zoned_columns.h"
 
-/*
-  DROP TRIGGER looks up its table before it is replicated. Another session may have renamed or dropped that table since.
-  A name that the server would convert or escape is not checked.
-*/
+#define MODE_NO_DIR_IN_CREATE (1ULL << 7)
+#define OPTION_EXPLICIT_TIMESTAMPS (1LL << 24)
+/* swarmbook/phases/alter/execution.py adds this comment once it has compared the order of the members' rows. */
+#define ORDER_IS_COMPARED "/* the order of the rows is compared */"
+
+/* DROP TRIGGER looks up its table before it is replicated. Another session may have renamed or dropped that table since. */
 static int has_lost_its_table(const change *c)
 {
-  table_name table = table_of_key(c, 1);
-  token name = after(&c->q, c->replicated.object);
-  char trigger[MAX_NAME_BYTES + 1], path[1024], expected[256], actual[256] = "";
-  FILE *file;
-  if (is(name, "IF")) name = after(&c->q, after(&c->q, name));
-  if (is(after(&c->q, name), ".")) name = after(&c->q, after(&c->q, name));
-  name = unquoted(name);
-  snprintf(trigger, sizeof trigger, "%.*s", (int) length_of(name), name.start);
-  if (!*trigger || !*table.name || strpbrk(trigger, "`\"") || strpbrk(table.name, "'\\\n") || !(is_ascii(name) || sends_utf8(c->thd))) return 0;
-  build_table_filename(path, sizeof path - 1, table.database, trigger, ".TRN", 0);
-  if (!(file = fopen(path, "re"))) return 1;
-  actual[fread(actual, 1, sizeof actual - 1, file)] = 0;
-  fclose(file);
-  snprintf(expected, sizeof expected, "trigger_table=%s\n", table.name);
-  return !strcasestr(actual, expected);
+  table_name table = table_of_key(c, 1), trigger;
+  if (!*table.name || !decode_table(c, read_table(&c->q, c->replicated.object), &trigger)) return 0;
+  return ask("SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = %s AND TRIGGER_NAME = %s",
+             as_string(table.database).text, as_string(table.name).text, as_string(trigger.name).text).rows == 0;
 }
 
 static int has_temporary_table(const change *c, size_t step)
@@ -38,42 +30,36 @@ static int has_temporary_table(const change *c, size_t step)
   return 0;
 }
 
-static int uses_another_engine(const change *c)
+/* The server does not log what a default takes from a sequence, if the statement involves a trigger, a function or a child table. */
+static int adds_sequence_default(const change *c)
 {
-  const statement *s = &c->replicated;
-  token engine = find_outer(&c->q, s->object, "ENGINE");
-  token name = column_name(&c->q, s->object);
-  if (!is_empty(engine) || !differs_from_global(c->thd, VARIABLE("default_storage_engine"), KEYWORDS)) return 0;
-  /* LIKE copies the engine. It can follow the name, or open the parentheses. */
-  for (token t = next(&c->q, s->object.end), last = t; !is_empty(t); last = t, t = after(&c->q, t))
-    if (t.start > name.start && (is(t, "LIKE") || is(last, "("))) return !is(t, "LIKE");
-  return 1;
+  for (size_t i = 2; i < c->key_count && contains(c->text, "VAL"); i++)
+  {
+    table_name other = table_of_key(c, i);
+    if (has_entry(&other, "TABLES", "TABLE_TYPE =", "'SEQUENCE'")) return 1;
+  }
+  return 0;
 }
 
-static int reads_utf8_differently(MYSQL_THD thd)
+/* Each member would end the child rows at its own time. */
+static int cascades_into_history(const change *c)
 {
-  return !strstr(value_of(thd, VARIABLE("old_mode"), KEYWORDS, SHOW_OPT_SESSION).text, "UTF8_IS_UTF8MB3") !=
-         !strstr(value_of(thd, VARIABLE("old_mode"), KEYWORDS, SHOW_OPT_GLOBAL).text, "UTF8_IS_UTF8MB3");
-}
-
-/* The server accepts a cache only with INCREMENT BY 0. After a ROLLBACK, only this member knows which values it has reserved. */
-static int caches_sequence(const query *q, const statement *s)
-{
-  token size;
-  if (!is(s->object, "SEQUENCE") || !has_token(q, s->object, "INCREMENT") || has_token(q, s->object, "NOCACHE")) return 0;
-  if (is_empty(size = find_outer(q, s->object, "CACHE"))) return 1;
-  if (is(size = after(q, size), "=")) size = after(q, size);
-  return !is(size, "0");
-}
-
-/* If a table has a trigger, the server does not log the values that a default takes from a sequence. */
-static int joins_trigger_and_sequence(const change *c)
-{
-  const statement *s = &c->replicated;
+  const query *q = &c->q;
+  token object = c->replicated.object;
   table_name table = table_of_key(c, 1);
-  if (is_statement(s, "CREATE", "TRIGGER")) return count_entries(&table, "COLUMNS", "COLUMN_DEFAULT LIKE", "'%nextval(`%'") > 0;
-  if (!is_statement(s, "ALTER", "TABLE")) return 0;
-  return (has_token(&c->q, s->object, "NEXTVAL") || (has_token(&c->q, s->object, "NEXT") && has_token(&c->q, s->object, "FOR"))) && has_trigger(&table);
+  int adds_history = has_phrase(q, object, "SYSTEM", "VERSIONING") && !has_phrase(q, object, "DROP", "SYSTEM");
+  int adds_cascade = has_token(q, object, "REFERENCES") && (has_token(q, object, "CASCADE") || has_phrase(q, object, "SET", "NULL"));
+  if (adds_history == adds_cascade) return adds_history;
+  return IS_COMMAND(c, "alter_table") && (adds_history ? has_cascade(&table) : is_versioned(&table));
+}
+
+/* When the server copies the definition, chance decides whether such a column gets an automatic default. */
+static int may_promote_timestamp(const change *c)
+{
+  table_name table = table_of_key(c, IS_COMMAND(c, "alter_table"));
+  if (thd_test_options(c->thd, OPTION_EXPLICIT_TIMESTAMPS) || !builds_table(&c->replicated) || IS_COMMAND(c, "create_table")) return 0;
+  if (IS_COMMAND(c, "optimize", "repair") && c->key_count > 1) return 1;
+  return has_entry(&table, "COLUMNS", "DATA_TYPE = 'timestamp' AND IS_GENERATED = 'NEVER' AND COLUMN_DEFAULT IS", "NULL");
 }
 
 static int has_zoned_column(const change *c)
@@ -84,15 +70,39 @@ static int has_zoned_column(const change *c)
   return stores_zoned_column(&c->q, &c->replicated, &columns);
 }
 
-/* An administrator must be able to restore or copy an existing table of these kinds. verify reports them. */
+/* An administrator must be able to restore or import an existing table of these kinds, which turns the checks off. verify reports it. */
 static const char *check_definition(const change *c)
 {
-  if (c->is_administrator) return NULL;
-  if (IS_COMMAND(c, "create_table", "alter_table") && has_zoned_column(c))
+  table_name table = table_of_key(c, 1);
+  int defines_table = IS_COMMAND(c, "create_table", "alter_table");
+  if (c->is_administrator && thd_test_options(c->thd, OPTION_NO_FOREIGN_KEY_CHECKS)) return NULL;
+  if (defines_table && has_zoned_column(c))
     return "they could compute this column in another time zone. Use DATETIME without UNIX_TIMESTAMP, or fill the column in a trigger";
-  if (joins_trigger_and_sequence(c))
-    return "a sequence in a default is not replicated if the table has a trigger. Assign NEXTVAL in a BEFORE INSERT trigger instead";
+  if (defines_table && cascades_into_history(c))
+    return "each would give the history of a system-versioned table its own times in a cascade. Use RESTRICT";
+  if ((defines_table && adds_sequence_default(c)) ||
+      (IS_COMMAND(c, "create_trigger") && has_entry(&table, "COLUMNS", "COLUMN_DEFAULT LIKE", "'%nextval(`%'")))
+    return "a sequence in a default is not always replicated. Use AUTO_INCREMENT, or NEXTVAL in the INSERT or in a BEFORE INSERT trigger";
   return NULL;
+}
+
+/* These checks would only stop a replication thread, whose source has already run the statement. */
+static const char *check_client_statement(const change *c)
+{
+  token object = c->replicated.object;
+  int stores_mode = IS_ANY(object, "PROCEDURE", "FUNCTION", "PACKAGE", "TRIGGER", "EVENT") && !is(c->replicated.verb, "DROP");
+  /* The server accepts a cache only with INCREMENT BY 0. After a ROLLBACK, only this member knows which values it has reserved. */
+  if (is(object, "SEQUENCE") && has_token(&c->q, object, "INCREMENT") && !has_token(&c->q, object, "NOCACHE"))
+    return "they could give a cached value again after a failover. Use NOCACHE";
+  if ((stores_mode || has_token(&c->q, object, "DIRECTORY")) && has_mode(c->thd, MODE_NO_DIR_IN_CREATE))
+    return "they ignore the SQL mode NO_DIR_IN_CREATE. Remove it";
+  if (builds_table(&c->replicated) && differs_from_global(c->thd, VARIABLE("innodb_ft_user_stopword_table"), TEXT))
+    return "they ignore this session's stopword table. Use innodb_ft_server_stopword_table in mariadb_settings";
+  if (contains(c->text, "utf8") && differs_from_global(c->thd, VARIABLE("old_mode"), KEYWORDS))
+    return "they ignore this session's old_mode when they read 'utf8'. Use SET old_mode = DEFAULT first";
+  if (may_promote_timestamp(c))
+    return "each would decide whether a TIMESTAMP column gets a default. Use SET explicit_defaults_for_timestamp = ON first";
+  return check_definition(c);
 }
 
 /* Returns the reason for refusing a statement whatever the rows of its table, with the safe form, or NULL. */
@@ -102,49 +112,46 @@ static const char *find_refusal(const change *c)
   const statement *s = &c->replicated;
   int moves_partition = is_statement(s, "ALTER", "TABLE") && has_token(q, s->object, "PARTITION") &&
                         (has_token(q, s->object, "EXCHANGE") || has_token(q, s->object, "CONVERT"));
-  /* The server rewrites such a statement in UTF-8 when it removes the temporary tables. */
-  int drops_misread_name = is_statement(s, "DROP", "TABLE") && !sends_utf8(c->thd) && !is_ascii(c->event.text);
   if (meets_invalid_key(c))
     return "a foreign key of this or a related table does not fit its parent's type or index. Use ALTER TABLE ... DROP FOREIGN KEY first";
   if (is_empty(s->object)) return NULL;
   if (thd_tx_is_read_only(c->thd)) return "they ignore that this session is read-only. Use SET SESSION TRANSACTION READ WRITE first";
   if (is(s->verb, "RENAME") && has_temporary_table(c, 2)) return "they lack this temporary table. Use ALTER TABLE ... RENAME TO";
-  if ((moves_partition || drops_misread_name || is(s->object, "TRIGGER") || is_statement(s, "DROP", "SEQUENCE")) && has_temporary_table(c, 1))
+  if ((moves_partition || is(s->object, "TRIGGER") || is_statement(s, "DROP", "SEQUENCE")) && has_temporary_table(c, 1))
     return "they lack this temporary table. Use DROP TEMPORARY for it first";
   if (is_statement(s, "DROP", "TRIGGER") && has_lost_its_table(c))
     return "another session has just renamed or dropped the trigger's table. Repeat the statement";
   if (is(s->object, "VIEW") && contains((token) {s->verb.start, s->object.start}, "DEFINER=`` "))
     return "they cannot create a view without a definer, which a role's stored program does. Add DEFINER=CURRENT_ROLE";
-  if (is_statement(s, "CREATE", "TABLE") && uses_another_engine(c))
-    return "they ignore this session's default_storage_engine. Add ENGINE=InnoDB";
+  if (IS_COMMAND(c, "create_table") && is_empty(find_outer(q, s->object, "ENGINE")) &&
+      differs_from_global(c->thd, VARIABLE("default_storage_engine"), KEYWORDS))
+    return "they ignore this session's default_storage_engine. Set it to InnoDB, or add ENGINE=InnoDB";
   if (IS_COMMAND(c, "create_table", "alter_table") && creates_unreplicated_table(c))
     return "they would not get this table's rows. Use ENGINE=InnoDB or a temporary table, or list it in mariadb_unreplicated";
-  if (reads_utf8_differently(c->thd) && names_utf8(q, s))
-    return "they ignore this session's old_mode when they read 'utf8'. Write utf8mb3 or utf8mb4";
-  if (!is_replication_thread(c->thd) && caches_sequence(q, s))
-    return "they could give a cached value again after a failover. Use NOCACHE";
-  if (is(s->object, "EVENT") && has_member_schedule(q, s))
+  if (is(s->object, "EVENT") && has_member_schedule(q, s, is_in_program(c)))
     return "each would compute its own schedule. Use constants and NOW()";
   if (IS_ANY(s->object, "TABLE", "VIEW") && has_token(q, s->object, "?"))
     return "they would not get the parameters. Put the values into the statement";
-  return check_definition(c);
+  return is_replication_thread(c->thd) ? NULL : check_client_statement(c);
 }
 
 /* Classifies an ALTER TABLE statement. Returns the reason for refusing it, or NULL. */
 static const char *check_rows(change *c)
 {
   table_name table = table_of_key(c, 1);
-  int has_insert_id = strcmp(value_of(c->thd, VARIABLE("insert_id"), INTEGER, SHOW_OPT_SESSION).text, "0");
-  long rows;
-  c->effect = effect_on_rows(&c->q, &c->replicated, &(altered_table) {has_column, has_counter, &table, has_insert_id});
+  c->effect = effect_on_rows(&c->q, &c->replicated);
+  if (c->effect == SAME_ROWS) return NULL;
+  /* With insert_id, the session has chosen its next AUTO_INCREMENT value. */
+  if (strcmp(value_of(c->thd, VARIABLE("insert_id"), INTEGER, SHOW_OPT_SESSION).text, "0")) c->effect = DIFFERENT_ROWS;
+  if (c->effect == ADDS_COUNTER && !has_entry(&table, "COLUMNS", "EXTRA LIKE", "'%auto_increment%'")) c->effect = DEPENDS_ON_ROW_ORDER;
   if (c->effect == DEPENDS_ON_ROW_ORDER && has_primary_key(&table)) c->effect = SAME_ROWS;
-  /* swarmbook alter is an administrator, and first compares the order of the members' rows. */
-  if (c->effect == SAME_ROWS || (c->effect != DIFFERENT_ROWS && c->is_administrator)) return NULL;
-  rows = count_rows(c->thd, &table);
-  if (rows == NO_ANSWER && !holds_table_locks(c->thd))
-    return "each would compute its own values for any existing rows, and the table cannot be read now. Repeat the statement";
-  if (rows <= 0 || (rows == 1 && c->effect == DEPENDS_ON_ROW_ORDER)) return NULL;
-  if (c->effect != DIFFERENT_ROWS) return "each could number or select the existing rows differently. Use swarmbook alter";
+  if (c->effect == SAME_ROWS || (c->effect != DIFFERENT_ROWS && is_replication_thread(c->thd))) return NULL;
+  if (c->effect == DEPENDS_ON_ROW_ORDER && c->is_administrator && contains(c->sent, ORDER_IS_COMPARED)) return NULL;
+  /* The count sees the rows of every transaction that has begun to commit. The others cannot precede this statement any more. */
+  commits_wait = 1;
+  if (!has_more_rows(&table, c->effect == DEPENDS_ON_ROW_ORDER, "LOCK IN SHARE MODE NOWAIT")) return NULL;
+  if (c->effect == DEPENDS_ON_ROW_ORDER) return "each could number or select the existing rows differently. Use swarmbook alter";
+  if (c->effect == ADDS_COUNTER) return "each would continue its own counter. Remove AUTO_INCREMENT from the old column in an earlier statement";
   return "each would compute its own values for the existing rows. Add the column without this default, fill it with UPDATE, "
          "and then use ALTER COLUMN ... SET DEFAULT. Or use swarmbook alter";
 }

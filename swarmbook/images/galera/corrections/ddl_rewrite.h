@@ -1,8 +1,9 @@
 /* Rewrites a schema change so that the other members run it as its session does. */
 #pragma once
-#include "definers.h"
+#include "ddl_change.h"
 #include "row_settings.h"
 
+bool set_query(MYSQL_THD thd, const char *text, size_t length) __asm__("_Z11alloc_queryP3THDPKcm");
 void wsrep_thd_LOCK(const MYSQL_THD thd), wsrep_thd_UNLOCK(const MYSQL_THD thd);
 
 /* The session's own text of the running statement, while the session has the corrected text instead. */
@@ -25,102 +26,84 @@ static void restore_query(MYSQL_THD thd)
   replaced_query.str = NULL;
 }
 
-static void write_text(FILE *stream, const char *start, const char *end)
-{
-  fwrite(start, 1, end - start, stream);
-}
-
 /*
   Tells whether the client's text is more exact than the server's version of it. That version loses IF NOT EXISTS, gives ALTER VIEW a
   new definer and SQL SECURITY, and has names and comments in UTF-8 although the event declares the client's character set.
 */
-static int needs_sent_text(MYSQL_THD thd, const query *q, const statement *sent)
+static int needs_sent_text(const change *c)
 {
-  if (is_statement(sent, "ALTER", "EVENT")) return 1; /* see examine */
-  if (is(sent->object, "VIEW") && (is(sent->verb, "ALTER") || has_existence_clause(q, sent))) return 1;
-  return is(sent->verb, "CREATE") && IS_ANY(sent->object, "VIEW", "PROCEDURE", "FUNCTION") && !sends_utf8(thd);
-}
-
-/* Returns the client's text, or the server's version of it. */
-static token text_to_replicate(const change *c)
-{
-  query q = statement_ending_at(c->thd, c->sent.end);
-  statement sent = read_statement(&q, c->sent.start);
-  return needs_sent_text(c->thd, &q, &sent) ? c->sent : c->event.text;
+  if (IS_COMMAND(c, "alter_event")) return 1; /* see examine */
+  if (is(c->as_sent.object, "VIEW") && (is(c->as_sent.verb, "ALTER") || c->has_existence_clause)) return 1;
+  return is(c->as_sent.verb, "CREATE") && IS_ANY(c->as_sent.object, "VIEW", "PROCEDURE", "FUNCTION") && !sends_utf8(c->thd);
 }
 
 /* Writes the statement to replicate, with the session's settings. Returns the number of those settings. */
 static int write_statement(FILE *stream, const change *c)
 {
-  query sent_query = statement_ending_at(c->thd, c->sent.end);
-  statement sent = read_statement(&sent_query, c->sent.start);
-  int is_as_sent = needs_sent_text(c->thd, &sent_query, &sent), count = 0;
-  const statement *s = is_as_sent ? &sent : &c->replicated;
-  const query *q = is_as_sent ? &sent_query : &c->q;
-  token text = is_as_sent ? c->sent : c->event.text;
-  token definer_place = find_missing_definer(c->thd, q, s);
-  char *rest = text.start;
-  if (builds_table(s) || is(s->object, "VIEW"))
+  query q = statement_ending_at(c->thd, c->text.end);
+  statement s = read_statement(&q, c->text.start);
+  int count = 0;
+  char *rest = c->text.start;
+  if (builds_table(&s) || is(s.object, "VIEW"))
   {
-    int has_settings = !is_empty(s->settings_end);
-    if (has_settings) rest = s->settings_end.start;
-    write_text(stream, text.start, rest);
+    int has_settings = !is_empty(s.settings_end);
+    if (has_settings) rest = s.settings_end.start;
+    write_text(stream, c->text.start, rest);
     count = write_assignments(stream, c->thd, has_settings ? ", " : "SET STATEMENT ");
     if (count) fputs(has_settings ? " " : " FOR ", stream);
   }
   /* The server loses IF EXISTS when it removes temporary tables from the statement. A replication thread always acts as if it had it. */
-  else if (is(s->verb, "DROP") && IS_ANY(s->object, "TABLE", "SEQUENCE") && !has_existence_clause(&c->q, s) &&
-           (has_existence_clause(&sent_query, &sent) || is_replication_thread(c->thd)))
+  else if (is(s.verb, "DROP") && IS_ANY(s.object, "TABLE", "SEQUENCE") && !has_existence_clause(&q, &s) &&
+           (c->has_existence_clause || is_replication_thread(c->thd)))
   {
-    rest = s->object.end;
-    write_text(stream, text.start, rest);
+    rest = s.object.end;
+    write_text(stream, c->text.start, rest);
     fputs(" IF EXISTS", stream);
   }
-  if (!is_empty(definer_place))
-  {
-    write_text(stream, rest, definer_place.start);
-    fputs("DEFINER=CURRENT_USER ", stream);
-    rest = definer_place.start;
-  }
-  write_text(stream, rest, text.end);
+  write_text(stream, rest, c->text.end);
   return count;
 }
 
-/* Returns the corrected events, which the caller must free. Empty without memory. */
-static token correct_events(const change *c)
+/* Writes the statement's status variables with those that the server omits. Returns their size. */
+static size_t write_status(FILE *stream, const change *c, token old_status)
 {
-  token events = {NULL, NULL};
-  event_edits edits = {{NULL, NULL}};
-  char *data = NULL;
-  size_t size, first_size, status_size;
-  FILE *stream = open_memstream(&data, &size);
-  int settings, has_failed;
-  if (!stream) return events;
+  long start = ftell(stream);
   write_microseconds(stream, c->thd);
   if (IS_ANY(c->replicated.object, "VIEW", "PROCEDURE", "FUNCTION", "PACKAGE", "EVENT") || is_empty(c->replicated.object)) write_account(stream, c->thd);
-  first_size = ftell(stream);
+  write_text(stream, old_status.start, old_status.end);
   write_collations(stream, c->thd);
-  status_size = ftell(stream);
+  return ftell(stream) - start;
+}
+
+/* Stores the corrected events, which the caller must free in any case. Returns 0 without memory. */
+static int correct_events(const change *c, wsrep_buffer *events)
+{
+  const query_event *old = &c->event;
+  size_t start, status_size, text_start, checksum_size = old->has_checksum ? CHECKSUM_SIZE : 0;
+  FILE *stream = open_memstream(&events->data, &events->size);
+  int is_written = 1, settings;
+  query q;
+  if (!stream) return 0;
+  write_text(stream, old->buffer, old->second);
+  if (has_own_row_settings(c->thd))
+  {
+    token event = row_settings_event(c->thd, QUERY_COMPRESSED_EVENT, old->has_checksum);
+    if ((is_written = event.start != NULL)) write_text(stream, event.start, event.end);
+    free(event.start);
+  }
+  write_text(stream, old->second, old->start);
+  start = ftell(stream);
+  write_text(stream, old->start, old->status.start);
+  status_size = write_status(stream, c, old->status);
+  write_text(stream, old->status.end, old->text.start);
+  text_start = ftell(stream);
   settings = write_statement(stream, c);
-  has_failed = fclose(stream);
-  if (!has_failed && has_own_row_settings(c->thd))
-  {
-    edits.first_event = row_settings_event(c->thd, QUERY_COMPRESSED_EVENT, c->event.has_checksum);
-    has_failed = !edits.first_event.start;
-  }
-  if (!has_failed)
-  {
-    query q = statement_ending_at(c->thd, data + size);
-    edits.first_status = (token) {data, data + first_size};
-    edits.last_status = (token) {data + first_size, data + status_size};
-    edits.text = (token) {data + status_size, data + size};
-    /* A time limit could expire on one member alone. The server ignores it on this member too. */
-    erase_wait_clauses(&q, edits.text.start);
-    /* This member's binary log gets the settings too, for standbys and restores. */
-    has_failed = settings && builds_table(&c->replicated) && !replace_query(c->thd, edits.text);
-  }
-  if (!has_failed) events = rebuild(&c->event, &edits);
-  free(edits.first_event.start);
-  free(data);
-  return events;
+  write_integer(stream, 0, checksum_size);
+  if (fclose(stream) || !is_written) return 0;
+  q = statement_ending_at(c->thd, events->data + events->size - checksum_size);
+  /* A time limit could expire on one member alone. The server ignores it on this member too. */
+  erase_wait_clauses(&q, events->data + text_start);
+  complete_event((token) {events->data + start, events->data + events->size}, QUERY_EVENT, status_size, old->has_checksum);
+  /* This member's binary log gets the settings too, for standbys and restores. */
+  return !settings || !builds_table(&c->replicated) || replace_query(c->thd, (token) {events->data + text_start, q.end});
 }

@@ -29,7 +29,6 @@ static struct { const char *name; value_kind kind; const char *stock_value; void
   {"innodb_compression_default", INTEGER, "0"},
   {"innodb_default_encryption_key_id", INTEGER, "1"},
   {"innodb_ft_enable_stopword", INTEGER, "1"},
-  {"innodb_ft_user_stopword_table", TEXT, ""},
   {"innodb_strict_mode", INTEGER, "1"},
   {"mhnsw_default_distance", KEYWORDS, "euclidean"},
   {"mhnsw_default_m", INTEGER, "6"},
@@ -117,25 +116,6 @@ static inline void write_collations(FILE *stream, MYSQL_THD thd)
   }
 }
 
-/* Writes a literal that no sql_mode can change. With EMPTY_STRING_IS_NULL, '' would be NULL. */
-static inline void write_literal(FILE *stream, const char *text, value_kind kind)
-{
-  if (!*text) fputs(kind == TEXT ? "NULL" : "0", stream);
-  else if (kind == INTEGER) fputs(text, stream);
-  else if (kind == KEYWORDS) fprintf(stream, "'%s'", text);
-  else
-    for (fputs("_utf8mb3 0x", stream); *text; text++) fprintf(stream, "%02x", (unsigned char) *text);
-}
-
-/* A session keeps the name of its stopword table after that table has been dropped, but no other session could assign the name. */
-static inline int can_be_assigned(const char *name, const char *text)
-{
-  question asked;
-  snprintf(asked.sql, sizeof asked.sql, "SET SESSION %s = %s", name, as_string(text, strlen(text)).text);
-  ask(&asked);
-  return asked.error != ER_WRONG_VALUE_FOR_VAR;
-}
-
 /*
   Writes an assignment for each setting that another member may not share: after SET GLOBAL, the members' own values differ too.
   The first assignment follows `opening`. Returns their number. The caller must have the turn (see ddl_turns.h).
@@ -153,9 +133,8 @@ static inline int write_assignments(FILE *stream, MYSQL_THD thd, const char *ope
     if (!*variable && !(*variable = find_variable(name, strlen(name)))) continue;
     own = value_of(thd, *variable, kind, SHOW_OPT_SESSION);
     if ((!stock_value || !strcasecmp(own.text, stock_value)) && !differs_from_global(thd, *variable, kind)) continue;
-    if (kind == TEXT && *own.text && !can_be_assigned(name, own.text)) continue;
-    fprintf(stream, "%s%s=", count++ ? ", " : opening, name);
-    write_literal(stream, own.text, kind);
+    /* With EMPTY_STRING_IS_NULL, '' would be NULL. */
+    fprintf(stream, kind == KEYWORDS && *own.text ? "%s%s='%s'" : "%s%s=%s", count++ ? ", " : opening, name, *own.text ? own.text : "0");
   }
   return count;
 }

@@ -9,43 +9,27 @@
 */
 #pragma once
 #include <pthread.h>
-#include <time.h>
 #include "session.h"
 
-#define KILL_CHECK_INTERVAL_NS 20000000
+#define RETRY_INTERVAL_US 500
 
 extern volatile int wsrep_replaying; /* the number of transactions that await or run their replay */
 enum thd_kill_levels thd_kill_level(const MYSQL_THD thd);
 
-static pthread_mutex_t turn_mutex = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t turn_ended = PTHREAD_COND_INITIALIZER;
-static int is_turn_taken;
+static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
 static __thread int has_turn;
+/* While this is set, every commit on this member needs the turn. */
+static _Atomic int commits_wait;
 
 /* Returns 0 if the session was killed while it waited. */
 static inline int take_turn(MYSQL_THD thd)
 {
-  pthread_mutex_lock(&turn_mutex);
-  while ((is_turn_taken || wsrep_replaying) && !thd_kill_level(thd))
-  {
-    struct timespec next;
-    clock_gettime(CLOCK_REALTIME, &next);
-    next.tv_nsec += KILL_CHECK_INTERVAL_NS;
-    next.tv_sec += next.tv_nsec / 1000000000;
-    next.tv_nsec %= 1000000000;
-    pthread_cond_timedwait(&turn_ended, &turn_mutex, &next);
-  }
-  has_turn = !is_turn_taken && !thd_kill_level(thd);
-  is_turn_taken |= has_turn;
-  pthread_mutex_unlock(&turn_mutex);
+  while (!thd_kill_level(thd) && !(has_turn = !wsrep_replaying && !pthread_mutex_trylock(&turn))) usleep(RETRY_INTERVAL_US);
   return has_turn;
 }
 
 static inline void end_turn(void)
 {
-  if (!has_turn) return;
-  pthread_mutex_lock(&turn_mutex);
-  is_turn_taken = has_turn = 0;
-  pthread_cond_signal(&turn_ended);
-  pthread_mutex_unlock(&turn_mutex);
+  if (has_turn) pthread_mutex_unlock(&turn);
+  has_turn = 0;
 }

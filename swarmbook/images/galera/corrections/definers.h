@@ -5,7 +5,7 @@
 #pragma once
 #include "ddl_change.h"
 
-/* Reports the server's own error. Without a DEFINER clause, it makes the session's account the definer, also in ALTER VIEW. */
+/* Reports the server's own error. Without a DEFINER clause, it makes the session's account the definer. */
 bool is_definer_denied(MYSQL_THD thd) __asm__("_Z18sp_process_definerP3THD");
 /* The compiler decides whether the server has this inline function. */
 void clear_error(MYSQL_THD thd, bool also_status) __asm__("_ZN3THD11clear_errorEb") __attribute__((weak));
@@ -20,14 +20,4 @@ static const char *check_definer(const change *c)
   /* The first error of a statement hides later ones, and the server would turn this one into a lock wait timeout. */
   if (clear_error) clear_error(c->thd, true);
   return "this account lacks the SET USER privilege, which they would not check. Remove the clause DEFINER or WITH ADMIN";
-}
-
-/* Returns the token before which a statement needs DEFINER=CURRENT_USER, or an empty token. ALTER VIEW would keep the old definer. */
-static token find_missing_definer(MYSQL_THD thd, const query *q, const statement *s)
-{
-  token none = {q->end, q->end};
-  token t = s->verb;
-  if (!is_statement(s, "ALTER", "VIEW") || may_set_definer(thd)) return none;
-  while (t.start < s->object.start && !IS_ANY(t, "DEFINER", "SQL")) t = after(q, t);
-  return is(t, "DEFINER") ? none : t;
 }

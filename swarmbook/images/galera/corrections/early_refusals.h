@@ -1,6 +1,6 @@
 /*
   The statements that must be refused before they run, because they never reach the provider, or change this member before they do.
-  query_plugin.c checks a query's first statement. local_ddl.h checks the statements that are prepared, stored or come later.
+  query_plugin.c checks the statements of a query. local_ddl.h checks those that are prepared or stored.
 */
 #pragma once
 #include "session.h"
@@ -8,6 +8,7 @@
 /* The end of a current row in a system-versioned table, before MariaDB 11.5. */
 #define OLD_END_OF_TIME "2038-01-19 03:14:07.999999"
 #define OPTION_INSERT_HISTORY (1LL << 30)
+#define LOCAL_CHANGE_REFUSAL "only this member would change the table. Omit LOCAL, or use TRUNCATE and INSERT instead of a tablespace"
 
 /* Only the appliers would convert this date, so such a row would be history here, and current on the other members. */
 static int inserts_old_history(MYSQL_THD thd, token text)
@@ -35,8 +36,10 @@ static const char *find_early_refusal(MYSQL_THD thd, const query *q, const state
   if (IS_ANY(s->verb, "INSERT", "REPLACE") && inserts_old_history(thd, (token) {s->verb.start, q->end}))
     return "they would read the end date in 2038 as a current row. Import this dump with swarmbook migrate --dump";
   if (sets_password_under_limit(thd, q, s)) return "SET PASSWORD could be skipped at this limit. Use ALTER USER, or remove the limit";
-  if (!is(s->object, "TABLE")) return NULL;
+  if (is(s->verb, "OPTIMIZE") && IS_ANY(after(q, s->verb), "LOCAL", "NO_WRITE_TO_BINLOG")) return LOCAL_CHANGE_REFUSAL;
   if (replaces_with_query(q, s) && !defers_refusals())
     return "after a failure, only this member would have dropped the table. Use DROP TABLE IF EXISTS, and then CREATE TABLE ... SELECT";
-  return find_unreplicated(q, s, may_set_definer(thd));
+  if (selects_into_computed_column(q, s))
+    return "they might compute a generated column or a default differently. Use CREATE TABLE, and then INSERT ... SELECT";
+  return NULL;
 }

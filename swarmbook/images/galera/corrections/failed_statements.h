@@ -24,7 +24,8 @@ void join_transaction(MYSQL_THD thd, bool is_whole_transaction, void *participan
 /* Notes the position to which a rollback of the statement truncates the write set, unless the statement has one already. */
 void mark_statement_start(MYSQL_THD thd) __asm__("_ZN3THD27binlog_start_trans_and_stmtEv");
 
-static __thread int has_streamed;
+/* This thread has replicated a fragment of a streaming transaction. logging_plugin.c clears this between statements. */
+__thread int has_streamed;
 
 /* Must be called for each row's key, which precedes the row's event. Only the first call of a statement has an effect. */
 static void allow_statement_rollback(void)
@@ -34,12 +35,4 @@ static void allow_statement_rollback(void)
   /* A statement can fail before it logs a row, as after the check of a foreign key. */
   mark_statement_start(thd);
   join_transaction(thd, false, binary_log, 0);
-}
-
-/* Tells whether this thread has replicated a fragment of a streaming transaction since the last call. */
-int take_streamed_flag(void)
-{
-  int result = has_streamed;
-  has_streamed = 0;
-  return result;
 }

@@ -52,10 +52,8 @@ static const char missing_index_query[] =
 /* Tells whether a query about a table's keys returns a row, or signals. */
 static int finds_key(const char *format, const table_name *table, int also_as_parent)
 {
-  question asked;
-  snprintf(asked.sql, sizeof asked.sql, format,
-           as_string(table->database, strlen(table->database)).text, as_string(table->name, strlen(table->name)).text, also_as_parent);
-  return ask(&asked) > 0 || asked.error == ER_SIGNAL_EXCEPTION;
+  question asked = ask(format, as_string(table->database).text, as_string(table->name).text, also_as_parent);
+  return asked.rows > 0 || asked.error == ER_SIGNAL_EXCEPTION;
 }
 
 /* A key whose parent is missing is not invalid. Every member treats it alike, because its agent has loaded the child. */

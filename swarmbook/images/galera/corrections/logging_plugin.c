@@ -2,41 +2,31 @@
   The audit plugin force_binlog, which makes a session log exactly the changes that it commits, if Galera replicates them.
   Each included file describes its correction.
 */
-#include <dlfcn.h>
 #include <pthread.h>
 #include "applier_invoker.h"
-#include "create_select.h"
 #include "local_ddl.h"
 #include "logging_options.h"
 #include "lost_transaction.h"
 #include "savepoint_crash.h"
 #include "versioned_replace.h"
 
-#define PROVIDER "/usr/lib/galera/safe_ddl.so"
-
 char wsrep_thd_is_local_toi(const MYSQL_THD thd);
 void wsrep_thd_self_abort(MYSQL_THD thd);
 
-static int (*take_streamed_flag)(void);              /* see failed_statements.h */
-static void (*reset_replica_settings)(MYSQL_THD thd); /* see replica_settings.h */
-static void (*note_parser_settings)(MYSQL_THD thd, const struct mysql_event_general *event); /* see parser_settings.h */
+/* The plugin is linked against safe_ddl.so. See failed_statements.h, replica_settings.h and parser_settings.h. */
+extern __thread int has_streamed;
+void reset_replica_settings(MYSQL_THD thd);
+int create_session_keys(void);
+void note_parser_settings(MYSQL_THD thd, const struct mysql_event_general *event);
 
 static int init(void *plugin)
 {
-  void *provider = dlopen(PROVIDER, RTLD_NOW);
-  int (*create_session_keys)(void);
-  if (!provider || !set_callback(VARIABLE("unique_checks"), NULL, keep_unique_checks)) return 1;
-  if (!set_callback(VARIABLE("binlog_alter_two_phase"), NULL, keep_one_phase)) return 1;
-  take_streamed_flag = dlsym(provider, "take_streamed_flag");
-  reset_replica_settings = dlsym(provider, "reset_replica_settings");
-  note_parser_settings = dlsym(provider, "note_parser_settings");
-  create_session_keys = dlsym(provider, "create_session_keys");
-  return !take_streamed_flag || !reset_replica_settings || !note_parser_settings || !create_session_keys || create_session_keys();
-}
-
-static void forget_earlier_fragments(void)
-{
-  take_streamed_flag();
+  if (!set_callback(VARIABLE("unique_checks"), keep_unique_checks)) return 1;
+  if (!set_callback(VARIABLE("binlog_alter_two_phase"), keep_one_phase)) return 1;
+  if (!set_callback(VARIABLE("wsrep_OSU_method"), keep_total_order)) return 1;
+  if (!set_callback(VARIABLE("div_precision_increment"), keep_precision)) return 1;
+  if (!set_callback(VARIABLE("sql_log_bin"), keep_statement_logging)) return 1;
+  return create_session_keys() || create_session_key(&first_write);
 }
 
 /* A statement locks all its tables before it writes a row, also those of its triggers and functions. */
@@ -49,7 +39,7 @@ static void on_write_lock(MYSQL_THD thd, const struct mysql_event_table *event)
   if (!is_system_table)
   {
     restart_lost_transaction(thd, event->query_id);
-    forget_earlier_fragments();
+    has_streamed = 0;
   }
   /* Every statement that needs its invoker writes to a system table before it is logged. */
   else if (opt_bin_log && wsrep_thd_is_toi(thd) && !wsrep_thd_is_local_toi(thd)) adopt_invoker(thd);
@@ -62,7 +52,6 @@ static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
   if (event->read_only) return;
   if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK) on_write_lock(thd, event);
   else keep_logging(thd);
-  if (event->event_subclass == MYSQL_AUDIT_TABLE_CREATE) prepare_definition(thd, event->query_id);
 }
 
 /* Runs before and after each statement, also in a stored program. Only a client's successful query has a result. */
@@ -71,18 +60,19 @@ static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *ev
   int begins = event->event_subclass == MYSQL_AUDIT_GENERAL_LOG;
   int ends = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS;
   if (begins || ends) keep_logging(thd);
+  /* An administrator's routine can leave this setting to its caller. */
+  if (begins || ends) keep_total_order(VARIABLE("wsrep_OSU_method"), thd, SHOW_OPT_SESSION);
   if (begins || ends) note_parser_settings(thd, event);
   if (begins) check_parsed_statement(thd, event);
   /* A replication thread reports a statement only after it has run. */
   if (begins && thd_is_slave(thd)) reset_replica_settings(thd);
-  if (event->event_subclass == MYSQL_AUDIT_GENERAL_RESULT) forget_earlier_fragments();
-  if (ends && event->general_error_code && take_streamed_flag()) wsrep_thd_self_abort(thd);
-  if (ends) restore_definition_settings(thd, event->query_id);
+  if (ends && event->general_error_code && has_streamed) wsrep_thd_self_abort(thd);
+  if ((ends && event->general_error_code) || event->event_subclass == MYSQL_AUDIT_GENERAL_RESULT) has_streamed = 0;
 }
 
 static void correct_server_methods(void)
 {
-  correct_versioned_replace();
+  if (MYSQL_VERSION_ID >= 110000) correct_versioned_replace();
   if (opt_bin_log) correct_savepoint_rollback();
 }
 
@@ -103,6 +93,6 @@ static struct st_mysql_audit descriptor = {
 maria_declare_plugin(force_binlog)
 {
   MYSQL_AUDIT_PLUGIN, &descriptor, "force_binlog", "swarmbook", "Logs every change that Galera replicates",
-  PLUGIN_LICENSE_GPL, init, NULL, 0x0102, NULL, NULL, "1.2", MariaDB_PLUGIN_MATURITY_STABLE
+  PLUGIN_LICENSE_GPL, init, NULL, 0x0103, NULL, NULL, "1.3", MariaDB_PLUGIN_MATURITY_STABLE
 }
 maria_declare_plugin_end;

@@ -8,56 +8,36 @@
 #pragma once
 #include "ddl_change.h"
 
-#define MODE_REAL_AS_FLOAT (1ULL << 0)
-#define MODE_PIPES_AS_CONCAT (1ULL << 1)
-#define MODE_ORACLE (1ULL << 9)
-#define MODE_MSSQL (1ULL << 10)
-#define MODE_MAXDB (1ULL << 12)
-#define MODE_HIGH_NOT_PRECEDENCE (1ULL << 29)
-#define MODE_EMPTY_STRING_IS_NULL (1ULL << 32)
-/* The settings are the SQL mode. Its unused bits hold the ID of the character set, and whether that set has ASCII trail bytes. */
+/* REAL_AS_FLOAT, PIPES_AS_CONCAT, ANSI_QUOTES, ORACLE, MSSQL, MAXDB, NO_BACKSLASH_ESCAPES, HIGH_NOT_PRECEDENCE and EMPTY_STRING_IS_NULL */
+#define PARSER_MODES (1 | 1 << 1 | MODE_ANSI_QUOTES | 1 << 9 | 1 << 10 | 1 << 12 | MODE_NO_BACKSLASH_ESCAPES | 1 << 29 | 1ULL << 32)
+/* The settings are the SQL mode. Its unused bits hold the ID of the character set. */
 #define CHARACTER_SET_SHIFT 48
 #define CHARACTER_SET_BITS (~0ULL << CHARACTER_SET_SHIFT)
-#define HAS_TRAIL_BYTES (1ULL << 63)
-/* A prepared statement has a slot by the hash of its text. The last slot is for those whose text is not known. */
-enum { UNKNOWN_TEXT = 61, SLOT_COUNT };
 
 /* The bits that were on, and those that were off, in any of the collected settings. */
 typedef struct { uint64_t on, off; } settings_seen;
 
-enum { SENT = 0, IN_PROGRAM = 1, IMMEDIATE = 2, PREPARED = 4 };
-
 /* A client's command stays on one thread. */
 static __thread struct
 {
-  int origin;             /* of the running statement; several if it is not certain */
-  settings_seen at_start; /* of the running statement, unless it was sent */
-  settings_seen in_query, in_programs;
-  int has_program_assigned; /* a stored program may have changed its settings */
+  int is_indirect;          /* the running statement is prepared, or is part of a stored program */
+  const char *program_text; /* the last statement that a stored program has begun */
+  int has_mode_prefix;      /* SET STATEMENT may have assigned sql_mode */
+  settings_seen last, in_query, replaced;
 } command;
 /* Prepared statements outlive a command, so the session stores their settings. */
-static struct { MYSQL_THD_KEY_T on, off; } slots[SLOT_COUNT];
+static MYSQL_THD_KEY_T prepared_on, prepared_off;
 
 /* logging_plugin.c calls this function when it is loaded. Returns 0 on success. */
 int create_session_keys(void)
 {
-  for (size_t i = 0; i < SLOT_COUNT; i++)
-    if (thd_key_create(&slots[i].on) || thd_key_create(&slots[i].off)) return 1;
-  return 0;
+  return thd_key_create(&prepared_on) || thd_key_create(&prepared_off);
 }
 
 static settings_seen current_settings(MYSQL_THD thd)
 {
-  uint64_t bits = sql_mode_of(thd);
-  if (!sends_utf8(thd)) bits |= (uint64_t) client_collation(thd)->id << CHARACTER_SET_SHIFT | (has_ascii_trail_bytes(thd) ? HAS_TRAIL_BYTES : 0);
+  uint64_t bits = sql_mode_of(thd) | (sends_utf8(thd) ? 0 : (uint64_t) client_collation(thd)->id << CHARACTER_SET_SHIFT);
   return (settings_seen) {bits, ~bits};
-}
-
-/* For settings that may belong to another statement. Only trail bytes can move the end of a string, so other character sets do not count. */
-static settings_seen loosely(settings_seen settings)
-{
-  uint64_t kept = settings.on & HAS_TRAIL_BYTES ? ~0ULL : ~CHARACTER_SET_BITS | HAS_TRAIL_BYTES;
-  return (settings_seen) {settings.on & kept, settings.off & kept};
 }
 
 static settings_seen both(settings_seen a, settings_seen b)
@@ -65,69 +45,46 @@ static settings_seen both(settings_seen a, settings_seen b)
   return (settings_seen) {a.on | b.on, a.off | b.off};
 }
 
-static size_t slot_of(token text)
+static settings_seen when_prepared(MYSQL_THD thd)
 {
-  size_t hash = 0;
-  for (; text.start < text.end; text.start++)
-    if (in_word(*text.start)) hash = 31 * hash + (unsigned char) *text.start;
-  return hash % UNKNOWN_TEXT;
+  return (settings_seen) {(uintptr_t) thd_getspecific(thd, prepared_on), (uintptr_t) thd_getspecific(thd, prepared_off)};
 }
 
-static settings_seen in_slot(MYSQL_THD thd, size_t slot)
+static void note_prepare(MYSQL_THD thd, settings_seen settings)
 {
-  return (settings_seen) {(uintptr_t) thd_getspecific(thd, slots[slot].on), (uintptr_t) thd_getspecific(thd, slots[slot].off)};
-}
-
-static void add_to_slot(MYSQL_THD thd, size_t slot, settings_seen settings)
-{
-  settings = both(settings, in_slot(thd, slot));
-  thd_setspecific(thd, slots[slot].on, (void *) (uintptr_t) settings.on);
-  thd_setspecific(thd, slots[slot].off, (void *) (uintptr_t) settings.off);
-}
-
-/* Outside UTF-8, a token with a byte above 127 can be several words. */
-static int may_be(token t, const char *word)
-{
-  return is(t, word) || is_empty(t) || (!is_ascii(t) && contains(t, word));
+  settings = both(settings, when_prepared(thd));
+  thd_setspecific(thd, prepared_on, (void *) (uintptr_t) settings.on);
+  thd_setspecific(thd, prepared_off, (void *) (uintptr_t) settings.off);
 }
 
 /* The server also accepts a variable's name with accents. */
-static int may_assign_mode(token text)
+static int may_have_mode_prefix(token text)
 {
-  return contains(text, "sql_mode") || !is_ascii(text);
+  return contains(text, "STATEMENT") && (contains(text, "sql_mode") || !is_ascii(text));
 }
 
-static void note_prepare(MYSQL_THD thd, token text, settings_seen settings)
+static token verb_of(MYSQL_THD thd, token text)
 {
   query q = statement_ending_at(thd, text.end);
-  token verb = next(&q, text.start);
-  if (IS_ANY(verb, "SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "CALL", "DO", "SHOW")) return;
-  if (is(verb, "SET") && !contains(text, "PASSWORD") && !contains(text, "STATEMENT")) return;
-  /* The server puts the parameters into the text that it runs. */
-  if (contains(text, "?")) add_to_slot(thd, UNKNOWN_TEXT, loosely(settings));
-  add_to_slot(thd, slot_of(text), settings);
+  return next(&q, text.start);
+}
+
+static int may_be_ddl(token verb, token text)
+{
+  if (is(verb, "SET")) return contains(text, "PASSWORD") || contains(text, "STATEMENT");
+  return !IS_ANY(verb, "SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "CALL", "DO", "SHOW");
 }
 
 /* Inside a stored program, the server reports neither the preparing of a statement, nor the settings of SET STATEMENT. */
 static void note_program_statement(MYSQL_THD thd, token text, settings_seen settings)
 {
-  query q = statement_ending_at(thd, text.end);
-  token verb = next(&q, text.start), second = after(&q, verb), third = after(&q, second);
-  int has_prefix = may_be(verb, "SET") && (may_be(second, "STATEMENT") || !is_ascii(verb));
-  int prepares = (has_prefix || may_be(verb, "PREPARE")) && contains(text, "PREPARE");
-  int executes = (has_prefix || may_be(verb, "EXECUTE")) && contains(text, "EXECUTE");
-  command.in_programs = both(command.in_programs, loosely(settings));
-  if (has_prefix && (prepares || executes) && may_assign_mode(text)) settings = both(settings, (settings_seen) {~CHARACTER_SET_BITS, ~CHARACTER_SET_BITS});
-  if (prepares) add_to_slot(thd, UNKNOWN_TEXT, loosely(settings));
-  command.at_start = settings;
-  command.origin = (executes ? PREPARED : 0) | (is(verb, "EXECUTE") ? 0 : IN_PROGRAM);
-  /* IMMEDIATE is also a valid name for a prepared statement. */
-  if (is(verb, "EXECUTE") && is(second, "IMMEDIATE") && !may_be(third, "USING") && !is(third, ";")) command.origin = IMMEDIATE;
-}
-
-static int may_assign_settings(token text)
-{
-  return contains(text, "SET") && (may_assign_mode(text) || contains(text, "NAMES") || contains(text, "CHAR"));
+  token verb = verb_of(thd, text);
+  /* Outside UTF-8, a token with a byte above 127 can be several words. */
+  int may_be_set = is(verb, "SET") || is_empty(verb) || !is_ascii(verb);
+  int prepares = (may_be_set || is(verb, "PREPARE")) && contains(text, "PREPARE");
+  if (may_be_set && may_have_mode_prefix(text) && (prepares || contains(text, "EXECUTE"))) command.replaced = (settings_seen) {~0ULL, ~0ULL};
+  if (prepares) note_prepare(thd, both(settings, command.replaced));
+  command.program_text = text.start;
 }
 
 /* logging_plugin.c calls this function before and after each statement. Only a query's first statement is announced. */
@@ -135,53 +92,32 @@ void note_parser_settings(MYSQL_THD thd, const struct mysql_event_general *event
 {
   token text = {(char *) event->general_query, (char *) event->general_query + event->general_query_length};
   settings_seen settings = current_settings(thd);
-  if (event->event_subclass != MYSQL_AUDIT_GENERAL_LOG)
-  {
-    command.origin = SENT;
-    if (command.in_programs.off && !command.has_program_assigned) command.has_program_assigned = may_assign_settings(text);
-  }
-  else if (is_new_query(thd, event)) memset(&command, 0, sizeof command);
-  else if (!strcmp(event->general_command, "Query")) note_program_statement(thd, text, settings);
-  else if (!strcmp(event->general_command, "Prepare")) note_prepare(thd, text, settings);
-  else if (!strcmp(event->general_command, "Execute")) command = (typeof(command)) {.origin = PREPARED, .in_query = command.in_query};
+  int begins = event->event_subclass == MYSQL_AUDIT_GENERAL_LOG;
+  int is_sent = begins && is_new_query(thd, event);
+  if (is_sent) memset(&command, 0, sizeof command);
+  else if (!begins && settings.on != command.last.on) command.replaced = both(command.replaced, command.last);
+  else if (begins && !strcmp(event->general_command, "Query")) note_program_statement(thd, text, settings);
+  else if (begins && !strcmp(event->general_command, "Execute")) command.replaced = (settings_seen) {0};
+  else if (begins && !strcmp(event->general_command, "Prepare") && may_be_ddl(verb_of(thd, text), text)) note_prepare(thd, settings);
+  command.is_indirect = begins && !is_sent;
+  command.has_mode_prefix |= begins && may_have_mode_prefix(text);
+  command.last = settings;
   command.in_query = both(command.in_query, settings);
 }
 
-/* Tells whether the client has sent the statement itself, and not prepared or called it. */
-static int is_direct(void)
+/* Tells whether the statement is written in a stored program or in BEGIN NOT ATOMIC. Dynamic SQL does not count. */
+static int is_in_program(const change *c)
 {
-  return command.origin == SENT;
-}
-
-static settings_seen possible_settings(const change *c)
-{
-  settings_seen seen = command.at_start;
-  if ((command.origin & IN_PROGRAM) && command.has_program_assigned) seen = both(seen, command.in_programs);
-  if (command.origin & PREPARED) seen = both(seen, both(in_slot(c->thd, slot_of(c->sent)), in_slot(c->thd, UNKNOWN_TEXT)));
-  if (command.origin != SENT) return seen;
-  if (!contains(c->sent, "STATEMENT") || !may_assign_mode(c->sent)) return (settings_seen) {0};
-  return (settings_seen) {command.in_query.on & ~CHARACTER_SET_BITS, command.in_query.off & ~CHARACTER_SET_BITS};
-}
-
-/* Returns the settings that can change how the server parses a text. */
-static uint64_t settings_that_affect(token text)
-{
-  uint64_t bits = MODE_ORACLE;
-  if (!is_ascii(text)) bits |= CHARACTER_SET_BITS;
-  if (contains(text, "\\")) bits |= MODE_NO_BACKSLASH_ESCAPES;
-  if (contains(text, "\"")) bits |= MODE_ANSI_QUOTES;
-  if (contains(text, "[")) bits |= MODE_MSSQL;
-  if (contains(text, "||")) bits |= MODE_PIPES_AS_CONCAT;
-  if (contains(text, "REAL")) bits |= MODE_REAL_AS_FLOAT;
-  if (contains(text, "TIMESTAMP")) bits |= MODE_MAXDB;
-  if (contains(text, "NOT")) bits |= MODE_HIGH_NOT_PRECEDENCE;
-  if (contains(text, "''") || contains(text, "\"\"")) bits |= MODE_EMPTY_STRING_IS_NULL;
-  return bits;
+  return command.is_indirect && command.program_text == c->sent.start;
 }
 
 static int may_be_parsed_differently(const change *c)
 {
-  settings_seen now = current_settings(c->thd), seen = possible_settings(c);
-  uint64_t changed = (seen.on & now.off) | (seen.off & now.on);
-  return changed && (changed & settings_that_affect(c->sent));
+  settings_seen seen = {0};
+  if (command.is_indirect ? command.has_mode_prefix : may_have_mode_prefix(c->sent))
+    seen = (settings_seen) {command.in_query.on & ~CHARACTER_SET_BITS, command.in_query.off & ~CHARACTER_SET_BITS};
+  if (command.is_indirect) seen = both(seen, both(command.last, command.replaced));
+  if (command.is_indirect && !is_in_program(c)) seen = both(seen, when_prepared(c->thd));
+  seen = both(seen, current_settings(c->thd));
+  return (seen.on & seen.off & (is_ascii(c->sent) ? PARSER_MODES : PARSER_MODES | CHARACTER_SET_BITS)) != 0;
 }

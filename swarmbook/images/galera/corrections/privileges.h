@@ -7,13 +7,10 @@
 #define UPDATE_ACL (1ULL << 2)
 #define CREATE_ACL (1ULL << 4)
 #define REFERENCES_ACL (1ULL << 11)
-#define SUPER_ACL (1ULL << 15)
-#define CREATE_TEMPORARY_ACL (1ULL << 16)
 #define EXECUTE_ACL (1ULL << 18)
 #define CREATE_USER_ACL (1ULL << 25)
 #define EVENT_ACL (1ULL << 26)
 #define READ_ONLY_ADMIN_ACL (1ULL << 33)
-#define BINLOG_ADMIN_ACL (1ULL << 36)
 
 typedef unsigned long long privileges;
 /* The first members of the server's GRANT_INFO, and room for the others. */
@@ -28,20 +25,10 @@ static inline int has_privileges(MYSQL_THD thd, privileges required, const char 
   return !lacks_privilege(thd, required, database, NULL, NULL, true, true);
 }
 
-static inline int may_set_sql_log_bin(MYSQL_THD thd)
-{
-  return has_privileges(thd, BINLOG_ADMIN_ACL, NULL) || (MYSQL_VERSION_ID < 110000 && has_privileges(thd, SUPER_ACL, NULL));
-}
-
-/* Includes the global privileges, and those on the table's database. */
-static inline privileges privileges_on_table(MYSQL_THD thd, const table_name *table)
+/* The global privileges count too, and so do those on the table's database. */
+static inline int has_table_privileges(MYSQL_THD thd, privileges required, const table_name *table)
 {
   grant_info info = {{NULL}};
   fill_grant_info(thd, &info, table->database, table->name);
-  return info.granted;
-}
-
-static inline int has_table_privileges(MYSQL_THD thd, privileges required, const table_name *table)
-{
-  return (privileges_on_table(thd, table) & required) == required;
+  return (info.granted & required) == required;
 }

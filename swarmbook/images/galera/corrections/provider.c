@@ -39,10 +39,9 @@ static __thread event_reader reader; /* reads that write set */
 static __thread MYSQL_THD write_set_owner; /* its session, which is not the current one when a fragment is certified */
 static int (*galera_certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback);
 
-/* The server replaces any other error code, and the message with it. */
 static int refuse(const char *reason)
 {
-  my_printf_error(ER_ERROR_DURING_COMMIT, REFUSAL "%s", 0, reason);
+  report_refusal(reason);
   return WSREP_NOT_ALLOWED;
 }
 
@@ -53,21 +52,23 @@ static void read_replicated(change *c, token text)
   c->replicated = read_statement(&c->q, text.start);
 }
 
+/* The server's version of a statement has its names and comments in UTF-8, although the event declares the client's character set. */
+static int has_converted_text(const change *c)
+{
+  if (IS_COMMAND(c, "create_table", "drop_table") && has_temporary_table(c, 1)) return !is_ascii(c->event.text);
+  return !IS_COMMAND(c, "alter_event") && count_non_ascii(c->event.text) != count_non_ascii(c->sent);
+}
+
 /* Returns the reason for refusing a statement that the other members could read as another statement, or NULL. */
 static const char *check_text(const change *c)
 {
-  token text = text_to_replicate(c);
-  query q = c->q;
-  q.end = text.end;
-  if (has_galera_comment(text) && !changes_rows(c)) return "they would skip the comment for version 99997. Remove it";
-  if (c->is_administrator) return NULL;
-  if (c->q.ascii_trail_bytes && IS_COMMAND(c, "create_table") && has_temporary_table(c, 2))
-    return "they would misread the temporary table's definition in this character set. Use SET NAMES utf8mb4";
+  if (has_galera_comment(c->text) && !changes_rows(c)) return "they would skip the comment for version 99997. Remove it";
   if (may_be_parsed_differently(c))
-    return "they would parse this statement with another sql_mode or character set. Set those first, and then send it directly";
-  if (!is_direct() && (contains(text, "*/") || has_executable_comment(text)) && (may_hide_symbol(&q, text) || has_half_comment(&q, text)))
-    return "they would get only a part of an executable comment. Remove it";
-  return NULL;
+    return "they could parse this statement with another sql_mode or character set. Set those first, and then send it directly";
+  if (!sends_utf8(c->thd) && has_converted_text(c))
+    return "they or a standby would misread a name or a comment in this character set. Use SET NAMES utf8mb4";
+  if (is_in_program(c) && may_have_half_comment(c->q, c->text)) return "they could get only a part of an executable comment. Remove it";
+  return check_statement_settings(c);
 }
 
 /* Reads the statement. Returns the reason for refusing it, or NULL. */
@@ -79,12 +80,15 @@ static const char *examine(change *c, const wsrep_buffer *events, size_t count)
   correct_replica_ddl(c);
   c->sent = sent->str ? (token) {sent->str, sent->str + sent->length} : c->event.text;
   read_replicated(c, c->sent);
+  c->as_sent = c->replicated;
+  c->has_existence_clause = has_existence_clause(&c->q, &c->as_sent);
   /* In a stored program, the server builds its version of ALTER EVENT from memory that it has freed. */
   if (!IS_COMMAND(c, "alter_event")) read_replicated(c, c->event.text);
+  c->text = needs_sent_text(c) ? c->sent : c->event.text;
   if ((refusal = check_definer(c))) return refusal;
   if (runs_only_here()) return NULL;
   if (!is_replication_thread(c->thd) && ((refusal = check_text(c)) || (refusal = find_denial(c)))) return refusal;
-  if ((refusal = check_table_locks(c)) || (refusal = check_statement_settings(c))) return refusal;
+  if (holds_table_locks(c->thd) && !runs_under_locks(c)) return "they ignore this session's LOCK TABLES. Use UNLOCK TABLES first";
   if ((refusal = find_refusal(c))) return refusal;
   return is_statement(&c->replicated, "ALTER", "TABLE") ? check_rows(c) : NULL;
 }
@@ -94,7 +98,7 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
 {
   change c = {_current_thd(), keys, key_count};
   const char *refusal;
-  token corrected;
+  wsrep_buffer corrected = {NULL};
   int status;
   if (!c.thd || !count) return galera.to_execute_start(provider, connection, keys, key_count, events, count, flags, position);
   *position = (wsrep_position) {.seqno = -1};
@@ -104,13 +108,10 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   lift_limits(c.thd);
   if ((refusal = examine(&c, events, count))) status = refuse(refusal);
   else if (!apply_settings_in_replica(&c)) status = refuse("the replication thread cannot apply this statement's settings");
-  else if (!(corrected = correct_events(&c)).start) status = refuse("safe_ddl is out of memory");
-  else
-  {
-    wsrep_buffer corrected_events = {corrected.start, length_of(corrected)};
-    status = galera.to_execute_start(provider, connection, keys, key_count, &corrected_events, 1, flags | WSREP_FLAG_PA_UNSAFE, position);
-    free(corrected.start);
-  }
+  else if (!correct_events(&c, &corrected)) status = refuse("safe_ddl is out of memory");
+  else status = galera.to_execute_start(provider, connection, keys, key_count, &corrected, 1, flags | WSREP_FLAG_PA_UNSAFE, position);
+  free(corrected.data);
+  commits_wait = 0;
   if (status != WSREP_OK)
   {
     restore_query(c.thd);
@@ -209,7 +210,7 @@ int wsrep_certify_v1(wsrep_provider *provider, uint64_t connection, void *handle
   int status;
   last_transaction = 0; /* each fragment of a streaming transaction is a write set */
   has_streamed = !(flags & WSREP_FLAG_TRX_END);
-  if (!holds_table_locks(thd)) return galera_certify(provider, connection, handle, flags, position, callback);
+  if (!thd || (!holds_table_locks(thd) && !commits_wait)) return galera_certify(provider, connection, handle, flags, position, callback);
   *position = (wsrep_position) {.seqno = -1};
   if (!take_turn(thd)) return WSREP_TRX_FAIL;
   status = galera_certify(provider, connection, handle, flags, position, callback);

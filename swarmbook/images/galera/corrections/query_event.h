@@ -1,5 +1,5 @@
 /*
-  Reads and rebuilds the binary log events with which Galera replicates a schema change. The last event holds the statement.
+  Reads and writes the binary log events with which Galera replicates a schema change. The last event holds the statement.
   MariaDB's manual describes the format under "QUERY_EVENT".
 */
 #pragma once
@@ -21,8 +21,9 @@ enum { Q_TIME_ZONE = 5, Q_INVOKER = 11, Q_MICROSECONDS = 128, Q_CHARACTER_SET_CO
 typedef struct
 {
   char *buffer; /* all events */
+  char *second; /* the event after the format description */
   char *start;  /* the last event */
-  token text;
+  token status, text;
   int has_checksum;
 } query_event;
 
@@ -55,21 +56,22 @@ static inline int read_query_event(char *buffer, size_t size, query_event *event
     if (length < HEADER_SIZE || length > (size_t) (end - p)) return 0;
   }
   if (!last || buffer[TYPE_OFFSET] != FORMAT_DESCRIPTION_EVENT || last[TYPE_OFFSET] != QUERY_EVENT || end - last < STATUS_OFFSET) return 0;
+  event->second = buffer + read_integer(buffer + SIZE_OFFSET, 4);
   /* The format description ends with the checksum algorithm and its own checksum. */
-  event->has_checksum = buffer[read_integer(buffer + SIZE_OFFSET, 4) - CHECKSUM_SIZE - 1] != 0;
+  event->has_checksum = event->second[-CHECKSUM_SIZE - 1] != 0;
   if (event->has_checksum) end -= CHECKSUM_SIZE;
   text_offset = STATUS_OFFSET + read_integer(last + STATUS_SIZE_OFFSET, 2) + read_integer(last + DATABASE_SIZE_OFFSET, 1) + 1;
   if (text_offset > (size_t) (end - last)) return 0;
   event->buffer = buffer;
   event->start = last;
+  event->status = (token) {last + STATUS_OFFSET, last + STATUS_OFFSET + read_integer(last + STATUS_SIZE_OFFSET, 2)};
   event->text = (token) {last + text_offset, end};
   return 1;
 }
 
-static inline char *append(char *p, token text)
+static inline void write_text(FILE *stream, const char *start, const char *end)
 {
-  if (!is_empty(text)) memcpy(p, text.start, length_of(text));
-  return p + length_of(text);
+  fwrite(start, 1, end - start, stream);
 }
 
 /* Writes the statement of a QUERY_COMPRESSED_EVENT: the size of its length, its length, and a zlib stream. Returns 0 on failure. */
@@ -89,36 +91,4 @@ static inline void complete_event(token event, int type, size_t status_size, int
   store_integer(event.start + SIZE_OFFSET, length_of(event), 4);
   store_integer(event.start + STATUS_SIZE_OFFSET, status_size, 2);
   if (has_checksum) store_integer(event.end - CHECKSUM_SIZE, my_checksum(0, event.start, length_of(event) - CHECKSUM_SIZE), CHECKSUM_SIZE);
-}
-
-typedef struct
-{
-  token first_event;  /* follows the format description */
-  token first_status; /* precedes the statement's old status variables */
-  token last_status;  /* follows them */
-  token text;         /* replaces the statement */
-} event_edits;
-
-/* Returns new events, which the caller must free. Empty without memory. */
-static inline token rebuild(const query_event *event, const event_edits *edits)
-{
-  char *format_end = event->buffer + read_integer(event->buffer + SIZE_OFFSET, 4);
-  char *old_status = event->start + STATUS_OFFSET;
-  char *database = old_status + read_integer(event->start + STATUS_SIZE_OFFSET, 2);
-  size_t added_status = length_of(edits->first_status) + length_of(edits->last_status);
-  size_t added = length_of(edits->first_event) + added_status + length_of(edits->text);
-  size_t size = event->text.start - event->buffer + added + (event->has_checksum ? CHECKSUM_SIZE : 0);
-  char *buffer = malloc(size), *start, *p;
-  if (!buffer) return (token) {NULL, NULL};
-  p = append(buffer, (token) {event->buffer, format_end});
-  p = append(p, edits->first_event);
-  start = append(p, (token) {format_end, event->start});
-  p = append(start, (token) {event->start, old_status});
-  p = append(p, edits->first_status);
-  p = append(p, (token) {old_status, database});
-  p = append(p, edits->last_status);
-  p = append(p, (token) {database, event->text.start});
-  append(p, edits->text);
-  complete_event((token) {start, buffer + size}, QUERY_EVENT, database - old_status + added_status, event->has_checksum);
-  return (token) {buffer, buffer + size};
 }

@@ -17,7 +17,6 @@ typedef struct
   int may_set_definer;
   int (*is_temporary)(void *thd, const table_name *table);
   void *thd;
-  int may_skip_logging;     /* the server denies sql_log_bin otherwise */
 } context;
 
 static const char *const replaced_engines[] = {"MyISAM", "Aria", "Maria", "MEMORY", "HEAP", "CSV", NULL};
@@ -34,15 +33,9 @@ static inline int may_keep_engine(const char *unreplicated, const table_name *ta
 static inline int is_exempt(const query *q, const context *session, const statement *s)
 {
   table_name names;
-  token database = session->database;
-  token table = after(q, s->object);
-  while (IS_ANY(table, "IF", "NOT", "EXISTS")) table = after(q, table);
-  if (is(after(q, table), "."))
-  {
-    database = unquoted(table);
-    table = after(q, after(q, table));
-  }
-  table = unquoted(table);
+  qualified_name written = read_table(q, s->object);
+  token database = is_empty(written.database) ? session->database : unquoted(written.database);
+  token table = unquoted(written.name);
   snprintf(names.database, sizeof names.database, "%.*s", (int) length_of(database), database.start);
   snprintf(names.name, sizeof names.name, "%.*s", (int) length_of(table), table.start);
   if (is(s->verb, "ALTER") && session->is_temporary(session->thd, &names)) return 1;
@@ -121,17 +114,9 @@ static inline void remove_definer(const query *q, token keyword)
   if ((end = end_of_name(q, after(q, next(q, end))))) erase(q, (token) {keyword.start, end});
 }
 
-/* No event reaches logging_plugin.c before some DDL is logged, so the value of sql_log_bin is assigned to a harmless variable. */
-static inline void rewrite_settings(const query *q, const statement *s)
-{
-  for (token t = s->first_setting; t.start < s->settings_end.start; t = after(q, t))
-    if (is(t, "sql_log_bin") && is(after(q, t), "=")) memcpy(t.start, "sql_notes  ", length_of(t));
-}
-
 static inline void rewrite(const query *q, const context *session, const statement *s)
 {
   token t = after(q, s->verb);
-  if (session->may_skip_logging) rewrite_settings(q, s);
   if (!IS_ANY(s->verb, "CREATE", "ALTER")) return;
   while (IS_ANY(t, "OR", "REPLACE", "ONLINE", "IGNORE")) t = after(q, t);
   if (is(t, "ALGORITHM")) t = after(q, after(q, after(q, t)));

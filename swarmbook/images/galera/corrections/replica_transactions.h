@@ -31,7 +31,7 @@ static inline void correct_replica_transaction(MYSQL_THD thd, wsrep_buffer part)
 /* The events of a schema change begin with a format description. */
 static inline void correct_replica_ddl(const change *c)
 {
-  char *second = c->event.buffer + read_integer(c->event.buffer + SIZE_OFFSET, 4);
+  char *second = c->event.second;
   size_t size = read_integer(second + SIZE_OFFSET, 4) - CHECKSUM_SIZE;
   if (IS_COMMAND(c, "create_table") && mark_gtid(second, FL_DDL) && c->event.has_checksum)
     store_integer(second + size, my_checksum(0, second, size), CHECKSUM_SIZE);

@@ -8,6 +8,12 @@
 #pragma once
 #include "session.h"
 
+/* The first member of the server's class Open_tables_backup, and room for the others. */
+typedef struct { void *reprepare_observer, *others[64]; } open_tables_state;
+
+void save_open_tables(MYSQL_THD thd, open_tables_state *state) __asm__("_ZN3THD32reset_n_backup_open_tables_stateEP18Open_tables_backup");
+void restore_open_tables(MYSQL_THD thd, open_tables_state *state) __asm__("_ZN3THD32restore_backup_open_tables_stateEP18Open_tables_backup");
+
 /* The server installs a new observer for the next statement. */
 static inline void prevent_reprepare(MYSQL_THD thd)
 {

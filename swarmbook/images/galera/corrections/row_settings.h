@@ -66,7 +66,7 @@ static inline token row_settings_event(MYSQL_THD thd, int type, int has_checksum
   length = snprintf(text, sizeof text, "SET div_precision_increment = %lu", *row_settings_of(thd, session_value).precision);
   if (is_named)
   {
-    sql_name name = as_string(zone, strlen(zone));
+    sql_name name = as_string(zone);
     snprintf(text + length, sizeof text - length, ", time_zone = IF(CONVERT_TZ(20000101, %s, %s) IS NULL, @@time_zone, %s)",
              name.text, name.text, name.text);
   }

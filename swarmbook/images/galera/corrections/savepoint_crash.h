@@ -5,7 +5,6 @@
   pending changes of sequences, without Galera's certification, and crashes. This file discards those changes, as ROLLBACK does.
 */
 #pragma once
-#include "ddl_analysis.h"
 #include "session.h"
 
 #if MYSQL_VERSION_ID < 110000
@@ -24,20 +23,9 @@ enum { FIRST_LOG_METHODS = 20 };
 
 void discard_statement_cache(MYSQL_THD thd) __asm__("_Z30wsrep_thd_binlog_stmt_rollbackP3THD");
 
-static int rolls_back_to_savepoint(MYSQL_THD thd)
-{
-  const MYSQL_LEX_STRING *text = thd_query_string(thd);
-  query q;
-  token verb;
-  if (!text->str) return 0;
-  q = statement_ending_at(thd, text->str + text->length);
-  verb = read_statement(&q, text->str).verb;
-  return is(verb, "ROLLBACK") && !is_empty(find_outer(&q, verb, "TO"));
-}
-
 static int roll_back_log_safely(ROLLBACK_PARAMETERS)
 {
-  if (wsrep_on(thd) && rolls_back_to_savepoint(thd)) discard_statement_cache(thd);
+  if (wsrep_on(thd) && !strcmp(command_of(thd), "rollback_to_savepoint")) discard_statement_cache(thd);
   return roll_back_log(ROLLBACK_ARGUMENTS);
 }
 

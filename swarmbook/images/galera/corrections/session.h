@@ -7,14 +7,16 @@
 #include <unistd.h>
 #include <mysql/plugin_audit.h>
 #include <mysql_version.h>
+#include <mysqld_error.h>
 #include "ddl_analysis.h"
 
 extern char opt_bin_log, global_system_variables[];
 extern long wsrep_cluster_size;
 MYSQL_THD _current_thd(void);
-bool set_query(MYSQL_THD thd, const char *text, size_t length) __asm__("_Z11alloc_queryP3THDPKcm");
 char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd);
 bool thd_is_slave(const MYSQL_THD thd);
+/* A plugin would reach this function through a service, whose library is not installed. */
+void report_error(unsigned int code, const char *format, unsigned long flags, ...) __asm__("my_printf_error");
 MYSQL_LEX_STRING *thd_query_string(MYSQL_THD thd);
 const char *thd_priv_user(MYSQL_THD thd, size_t *length), *thd_priv_host(MYSQL_THD thd, size_t *length);
 /* Unlike check_global_access, this function does not count a quiet check in Access_denied_errors. */
@@ -35,12 +37,6 @@ typedef struct { unsigned int key; const char *name; int flags; } stage;
 extern const stage stage_starting;
 void set_thd_stage_info(MYSQL_THD thd, const stage *next, stage *current, const char *function, const char *file, unsigned int line);
 
-/* The first member of the server's class Open_tables_backup, and room for the others. */
-typedef struct { void *reprepare_observer, *others[64]; } open_tables_state;
-
-void save_open_tables(MYSQL_THD thd, open_tables_state *state) __asm__("_ZN3THD32reset_n_backup_open_tables_stateEP18Open_tables_backup");
-void restore_open_tables(MYSQL_THD thd, open_tables_state *state) __asm__("_ZN3THD32restore_backup_open_tables_stateEP18Open_tables_backup");
-
 enum { ANY_TEMPORARY_TABLE = 2 };
 #if MYSQL_VERSION_ID < 110000
 void *find_temporary_table(MYSQL_THD thd, const char *database, const char *name, int state)
@@ -56,7 +52,6 @@ void *find_temporary_table(MYSQL_THD thd, const MYSQL_CONST_LEX_STRING *database
 #define MEMBERS_FILE "/var/lib/galera/members"
 #define RUNNING_SCRIPT_FILE "/run/galera/script"
 
-#define REFUSAL "Refused, because the Galera members would differ: "
 #define SET_USER_ACL (1ULL << 30)
 #define MODE_ANSI_QUOTES (1ULL << 2)
 #define MODE_NO_BACKSLASH_ESCAPES (1ULL << 20)
@@ -67,6 +62,12 @@ void *find_temporary_table(MYSQL_THD thd, const MYSQL_CONST_LEX_STRING *database
 
 /* The server can change its list of variables during a search, so each caller searches only once. NULL if there is no such variable. */
 #define VARIABLE(name) ({ static void *_Atomic found; if (!found) found = find_variable(name, strlen(name)); found; })
+
+/* The client gets a statement's first error. In the provider, the server replaces any other code, and the message with it. */
+static inline void report_refusal(const char *reason)
+{
+  report_error(ER_ERROR_DURING_COMMIT, "Refused, because the Galera members would differ: %s", 0, reason);
+}
 
 static inline int may_set_definer(MYSQL_THD thd)
 {
@@ -138,14 +139,14 @@ static inline void *find_member(MYSQL_THD thd, const void *value, _Atomic size_t
 }
 
 /*
-  No event comes between SET STATEMENT and its statement, so this sets the variable's unused callback for a new value.
+  No event comes between SET STATEMENT and its statement, so this replaces the variable's callback for a new value.
   Two places before the callback, the variable stores the offset of its value. Returns 0 if there is no such place.
 */
-static inline int set_callback(void *variable, void *old_callback, void *callback)
+static inline int set_callback(void *variable, bool (*callback)(void *variable, MYSQL_THD thd, enum enum_var_type scope))
 {
   void **members = variable;
   for (size_t i = 0; members && i < MAX_VARIABLE_MEMBERS; i++)
-    if ((char *) global_value(variable, NULL, NULL) - global_system_variables == (ptrdiff_t) members[i] && members[i + 2] == old_callback)
+    if ((char *) global_value(variable, NULL, NULL) - global_system_variables == (ptrdiff_t) members[i])
     {
       members[i + 2] = callback;
       return 1;

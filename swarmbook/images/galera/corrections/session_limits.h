@@ -8,13 +8,9 @@
 
 void thd_kill_timeout(void *thd);
 
-/* Each is stored as an unsigned long long. */
-static struct { const char *name; void *variable; } limits[] = {{"max_session_mem_used"}, {"max_tmp_session_space_usage"}};
-
 #define NO_LIMIT LLONG_MAX
-#define LIMIT_COUNT (sizeof limits / sizeof *limits)
 
-static __thread struct { unsigned long long *address, own; } lifted_limits[LIMIT_COUNT];
+static __thread struct lifted_limit { unsigned long long *address, own; } memory_limit, space_limit;
 static __thread void (**timer_callback)(void *thd);
 
 static void ignore_timeout(void *thd)
@@ -28,29 +24,31 @@ static void suspend_timer(MYSQL_THD thd)
   if ((timer_callback = find_member(thd, thd_kill_timeout, &index))) __atomic_store_n(timer_callback, ignore_timeout, __ATOMIC_SEQ_CST);
 }
 
-/* The caller must have the turn (see ddl_turns.h), or be applying a schema change. */
+static void lift(struct lifted_limit *limit, unsigned long long *address)
+{
+  *limit = (struct lifted_limit) {address, *address};
+  *address = NO_LIMIT;
+}
+
+/* After SET STATEMENT, the server may already have restored the value. */
+static void restore(struct lifted_limit *limit)
+{
+  if (limit->address && *limit->address == NO_LIMIT) *limit->address = limit->own;
+  limit->address = NULL;
+}
+
 static void lift_limits(MYSQL_THD thd)
 {
   suspend_timer(thd);
-  for (size_t i = 0; i < LIMIT_COUNT; i++)
-  {
-    void **variable = &limits[i].variable;
-    if (!*variable && !(*variable = find_variable(limits[i].name, strlen(limits[i].name)))) continue;
-    lifted_limits[i].address = session_value(*variable, thd, NULL);
-    lifted_limits[i].own = *lifted_limits[i].address;
-    *lifted_limits[i].address = NO_LIMIT;
-  }
+  lift(&memory_limit, session_value(VARIABLE("max_session_mem_used"), thd, NULL));
+  if (MYSQL_VERSION_ID >= 110500) lift(&space_limit, session_value(VARIABLE("max_tmp_session_space_usage"), thd, NULL));
 }
 
-/* Does nothing unless this thread has lifted the limits. After SET STATEMENT, the server may already have restored a value. */
+/* Does nothing unless this thread has lifted the limits. */
 static void restore_limits(void)
 {
   if (timer_callback) __atomic_store_n(timer_callback, thd_kill_timeout, __ATOMIC_SEQ_CST);
   timer_callback = NULL;
-  for (size_t i = 0; i < LIMIT_COUNT; i++)
-  {
-    unsigned long long *address = lifted_limits[i].address;
-    if (address && *address == NO_LIMIT) *address = lifted_limits[i].own;
-    lifted_limits[i].address = NULL;
-  }
+  restore(&memory_limit);
+  restore(&space_limit);
 }

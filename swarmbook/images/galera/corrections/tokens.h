@@ -25,6 +25,7 @@ typedef struct
   int ascii_trail_bytes; /* the second byte of a character may look like punctuation, as in Shift JIS */
   int quoted_strings;    /* double quotes are known to enclose a string, not a name */
   int is_mode_known;     /* backslash_escapes and quoted_strings are also certain if they are 0 */
+  int keeps_comment_end; /* the end of an executable comment is two symbols, instead of a space */
 } query;
 
 static inline int is_digit(char c)
@@ -99,7 +100,7 @@ static inline char *skip_comments(const query *q, char *p)
   while (p < end)
   {
     if ((unsigned char) *p <= ' ') p++;
-    else if (*p == '*' && starts(p, end, "*/") && !starts(p, end, "*/*")) p += 2;
+    else if (*p == '*' && starts(p, end, "*/") && !starts(p, end, "*/*") && !q->keeps_comment_end) p += 2;
     else if (*p == '/' && starts(p, end, "/*"))
     {
       int nests = starts(p, end, "/*!") || starts(p, end, "/*M!");

@@ -8,13 +8,12 @@
 
 static __thread char marker[100]; /* the file in UNCOMPARED_FOLDER for the running statement, if any */
 
-/* Records the table if its rows may differ. No other change can commit now, so the count includes rows that came after check_rows. */
+/* Records the table if its rows may differ. No other change can commit now, so this also sees the rows from other writers. */
 static void record_if_uncompared(const change *c, int64_t seqno)
 {
   table_name table = table_of_key(c, 1), new_table = table_of_key(c, 0);
-  long rows = count_rows(c->thd, &table);
   int file;
-  if (rows == 0 || (rows == 1 && c->effect == DEPENDS_ON_ROW_ORDER)) return;
+  if (!has_more_rows(&table, c->effect == DEPENDS_ON_ROW_ORDER, "")) return;
   snprintf(marker, sizeof marker, UNCOMPARED_FOLDER "/%lld", (long long) seqno);
   file = open(marker, O_WRONLY | O_CREAT | O_APPEND | O_SYNC | O_CLOEXEC, 0644);
   if (file < 0 || dprintf(file, "%s.%s\n", new_table.database, new_table.name) < 0)

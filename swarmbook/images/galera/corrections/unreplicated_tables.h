@@ -8,13 +8,13 @@ static int copies_another_engine(const change *c)
   table_name source = table_of_key(c, 2);
   /* The conversion to InnoDB begins with such a copy. */
   if (c->is_administrator || !is(c->replicated.verb, "CREATE") || c->key_count < 3) return 0;
-  return has_token(&c->q, c->replicated.object, "LIKE") && count_entries(&source, "TABLES", "ENGINE <>", "'InnoDB'") > 0;
+  return has_token(&c->q, c->replicated.object, "LIKE") && has_entry(&source, "TABLES", "ENGINE <>", "'InnoDB'");
 }
 
 static int creates_unreplicated_table(const change *c)
 {
-  question asked = {"SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'ACTIVE'"};
   table_name table = table_of_key(c, 1);
   if (is_replication_thread(c->thd) || defers_refusals() || may_keep_engine(getenv("GALERA_UNREPLICATED"), &table)) return 0;
-  return (names_another_engine(&c->q, &c->replicated) || copies_another_engine(c)) && ask(&asked) != 0;
+  if (!names_another_engine(&c->q, &c->replicated) && !copies_another_engine(c)) return 0;
+  return ask("SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'ACTIVE'").rows != 0;
 }

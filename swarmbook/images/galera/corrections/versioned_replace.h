@@ -10,11 +10,6 @@
 #include <sys/mman.h>
 #include "session.h"
 
-#if MYSQL_VERSION_ID < 110000
-static inline void correct_versioned_replace(void)
-{
-}
-#else
 #define HA_DUPLICATE_KEY_NOT_IN_ORDER (1ULL << 36)
 enum { DB_TYPE_INNODB = 12, METHOD_TABLE_HEADER = 2 };
 
@@ -45,7 +40,7 @@ static unsigned long long corrected_table_flags(const handler *file)
   return innodb_table_flags(file) | (is_versioned ? HA_DUPLICATE_KEY_NOT_IN_ORDER : 0);
 }
 
-/* Must be called once, in a session's thread. */
+/* Must be called once, in a session's thread, and only since MariaDB 11. */
 static inline void correct_versioned_replace(void)
 {
   void *memory[64]; /* a MEM_ROOT */
@@ -66,4 +61,3 @@ static inline void correct_versioned_replace(void)
   __atomic_store_n(method, corrected_table_flags, __ATOMIC_RELEASE);
   mprotect(page, page_size, PROT_READ);
 }
-#endif

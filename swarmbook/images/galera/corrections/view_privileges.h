@@ -27,9 +27,9 @@ static void write_trial(FILE *stream, const change *c, int is_derived)
   token name_end = view;
   while (name_end.start < as.start && !is(name_end, "(")) name_end = after(&c->q, name_end);
   fputs("CREATE VIEW", stream);
-  fwrite(view.end, 1, name_end.start - view.end, stream);
+  write_text(stream, view.end, name_end.start);
   fputs(is_derived ? " AS SELECT 1 FROM (" : " AS ", stream);
-  fwrite(body.start, 1, length_of(body), stream);
+  write_text(stream, body.start, body.end);
   fputs(is_derived ? "\n) AS body" : "", stream);
 }
 
@@ -37,21 +37,20 @@ typedef enum { ALLOWED, DENIED, FAILS_FOR_ALL, NOT_CHECKED } view_verdict;
 
 static view_verdict try_view(const change *c, int is_derived)
 {
-  const char *character_set = client_collation(c->thd)->character_set;
   unsigned int error = ER_OUT_OF_RESOURCES;
   view_verdict verdict = ALLOWED;
   char *text = NULL;
   size_t size;
   FILE *stream = open_memstream(&text, &size);
   if (stream) write_trial(stream, c, is_derived);
-  if (stream && !fclose(stream)) error = prepare_as_account(c, 0, (token) {text, text + size}, character_set);
+  if (stream && !fclose(stream)) error = prepare_as_account(c, 0, (token) {text, text + size});
   if (error == ER_OUT_OF_RESOURCES || error == ER_LOCK_WAIT_TIMEOUT) verdict = NOT_CHECKED;
-  else if (error) verdict = error == prepare_as_account(c, ~0ULL, (token) {text, text + size}, character_set) ? FAILS_FOR_ALL : DENIED;
+  else if (error) verdict = error == prepare_as_account(c, ~0ULL, (token) {text, text + size}) ? FAILS_FOR_ALL : DENIED;
   free(text);
   return verdict;
 }
 
-/* Returns the reason for refusing CREATE VIEW or ALTER VIEW, or NULL. An error that all members would report is no reason. */
+/* Returns the reason for refusing a view, or NULL. An error that all members would report is no reason. */
 static const char *check_view(const change *c)
 {
   view_verdict verdict = has_privileges(c->thd, VIEW_ACLS, NULL) ? ALLOWED : try_view(c, 1);

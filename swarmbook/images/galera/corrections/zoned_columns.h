@@ -28,7 +28,7 @@ static inline void add_zoned_name(zoned_table *table, token name)
 static inline int is_zoned_name(const zoned_table *table, token name)
 {
   for (int i = 0; i < table->count; i++)
-    if (is_same_name(table->names[i], name)) return 1;
+    if (length_of(table->names[i]) == length_of(name) && !strncasecmp(table->names[i].start, name.start, length_of(name))) return 1;
   return table->count == MAX_ZONED_NAMES || (table->table && table->is_timestamp(table->table, name));
 }
 
