@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-#: Must match ``replicated_settings`` in ``swarmbook/images/galera/corrections/ddl_settings.h``.
+#: ``replicated_settings`` in ``swarmbook/images/galera/corrections/ddl_settings.h``, and those of earlier releases.
 SETTINGS = (
     "alter_algorithm",
     "innodb_compression_default",

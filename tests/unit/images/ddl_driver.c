@@ -1,18 +1,11 @@
 /* Exposes the analysis of schema changes to Python, and fuzzes it if compiled as a program: ddl_driver SEED ROUNDS */
 #include <stdio.h>
 #include <stdlib.h>
-#include "ambiguous_text.h"
-#include "grant_syntax.h"
 #include "zoned_columns.h"
 
 static int has_column(void *table, token name)
 {
   return is(name, "old");
-}
-
-static int has_counter(void *table, token except)
-{
-  return !is(except, "old");
 }
 
 static query query_of(char *text, long length)
@@ -24,21 +17,21 @@ int effect(char *text, long length)
 {
   query q = query_of(text, length);
   statement s = read_statement(&q, text);
-  return effect_on_rows(&q, &s, &(altered_table) {has_column, has_counter});
+  return effect_on_rows(&q, &s);
 }
 
 int schedule_differs(char *text, long length)
 {
   query q = query_of(text, length);
   statement s = read_statement(&q, text);
-  return has_member_schedule(&q, &s);
+  return has_member_schedule(&q, &s, is(s.verb, "ALTER"));
 }
 
-int is_unreplicated(char *text, long length)
+int is_refused_select(char *text, long length)
 {
   query q = query_of(text, length);
   statement s = read_statement(&q, text);
-  return find_unreplicated(&q, &s, 0) != NULL;
+  return replaces_with_query(&q, &s) || selects_into_computed_column(&q, &s);
 }
 
 int is_zoned(char *text, long length)
@@ -48,40 +41,22 @@ int is_zoned(char *text, long length)
   return stores_zoned_column(&q, &s, &(zoned_table) {has_column, has_column, is(s.verb, "ALTER") ? text : NULL, 1});
 }
 
-int remove_waits(char *text, long length)
+void remove_waits(char *text, long length)
 {
   query q = query_of(text, length);
-  return erase_wait_clauses(&q, text);
-}
-
-int can_read(char *text, long length)
-{
-  query q = query_of(text, length);
-  q.ascii_trail_bytes = 1;
-  return is_readable(&q, (token) {text, q.end}, 0);
+  erase_wait_clauses(&q, text);
 }
 
 int is_cut(char *text, long length)
 {
   query q = query_of(text, length);
-  return has_half_comment(&q, (token) {text, q.end});
-}
-
-/* Returns 1 for a grant on a routine, 0 for another grant of privileges, or -1 if the statement has an unexpected form. */
-int grants_on_routine(char *text, long length)
-{
-  query q = query_of(text, length);
-  grant g;
-  char name[8];
-  if (!read_grant(&q, next(&q, text), 0, &g)) return -1;
-  copy_unquoted(g.name, name, sizeof name);
-  return !is_empty(g.kind);
+  return may_have_half_comment(q, (token) {text, q.end});
 }
 
 static const char *fragments[] = {
   "ALTER TABLE t ", "CREATE ", "EVENT ", "SET STATEMENT ", "FOR ", "ADD ", "ADD c INT DEFAULT ", "MODIFY ", "CHANGE ", "DROP ", "SERIAL ", "COLUMN ", "IF ", "DEFAULT ",
-  "UUID", "RAND", "SCHEDULE ", "EVERY ", "PARTITION BY ", "SELECT ", "DISCARD ", "(", ")", ",", ".", "@", ";", "'", "\"", "`", "\\", "/*!",
-  "/*", "*/", "#", "\n", "\xe9", "WAIT ", "1", "e", "+", "0x", "GRANT ALL ON t TO ", "ON ", "TO ", "IDENTIFIED ", "WITH ", "*",
+  "UUID", "RAND", "SCHEDULE ", "EVERY ", "PARTITION BY ", "SELECT ", "OR REPLACE TABLE ", "(", ")", ",", ".", "@", ";", "'", "\"", "`", "\\", "/*!",
+  "/*", "*/", "#", "\n", "\xe9", "WAIT ", "1", "e", "+", "0x", "ON ", "TO ", "WITH ", "*",
   "c TIMESTAMP ", "AS (", "c) STORED ",
 };
 
@@ -98,8 +73,9 @@ int main(int argc, char **argv)
     length = strlen(original);
     if (length && rand() % 4 == 0) length = rand() % length;
     text = memcpy(malloc(length), original, length);
-    findings += !!effect(text, length) + schedule_differs(text, length) + is_unreplicated(text, length) + remove_waits(text, length);
-    findings += is_zoned(text, length) + can_read(text, length) + is_cut(text, length) + (grants_on_routine(text, length) >= 0);
+    findings += !!effect(text, length) + schedule_differs(text, length) + is_refused_select(text, length);
+    findings += is_zoned(text, length) + is_cut(text, length);
+    remove_waits(text, length);
     free(text);
   }
   printf("%ld\n", findings);

@@ -11,7 +11,7 @@ void rewrite_query(char *text, long length, int privileged, int backslash_escape
 {
   char database[] = "app";
   query q = {text + length, 110809, backslash_escapes, ascii_trail_bytes};
-  context session = {{database, database + 3}, ",app.kept,", privileged, is_temporary, NULL, 1};
+  context session = {{database, database + 3}, ",app.kept,", privileged, is_temporary, NULL};
   statement s = read_statement(&q, text);
   rewrite(&q, &session, &s);
 }

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 DRIVER = Path(__file__).with_name("ddl_driver.c")
-SAME, ROW_ORDER, UNKNOWN, DIFFERENT = range(4)
+SAME, ROW_ORDER, NEW_COUNTER, DIFFERENT = range(4)
 
 
 def build(output, *options):
@@ -41,9 +41,9 @@ def analyse(library):
         ("ADD c UUID, ALTER c SET DEFAULT UUID()", DIFFERENT),
         ("ADD IF NOT EXISTS c UUID DEFAULT UUID()", DIFFERENT),
         ("DROP old, ADD IF NOT EXISTS old UUID DEFAULT UUID()", DIFFERENT),
-        ("ADD IF NOT EXISTS old UUID DEFAULT UUID()", SAME),
         ("MODIFY old UUID DEFAULT UUID()", SAME),
-        ("ADD c INT, ALTER COLUMN old SET DEFAULT UUID()", SAME),
+        ("ADD c INT, ALTER COLUMN old SET DEFAULT UUID()", DIFFERENT),
+        ("ALTER COLUMN old SET DEFAULT UUID(), DROP c", SAME),
         ("ADD c DATETIME(6) DEFAULT NOW(6)", SAME),
         ("ADD c INT DEFAULT NULL REFERENCES user (id)", SAME),
         ("ADD c TEXT DEFAULT 'UUID()' COMMENT 'a@b' AFTER uuid", SAME),
@@ -53,17 +53,15 @@ def analyse(library):
         ("ADD serial TEXT, ADD INDEX k (serial)", SAME),
         (r"ADD a INT COMMENT 'é\'s', ADD c UUID DEFAULT UUID()", DIFFERENT),
         ("ADD c TEXT AFTER serial, ADD FULLTEXT (serial), ADD FOREIGN KEY (serial) REFERENCES p (id)", SAME),
-        ("ADD IF NOT EXISTS old INT AUTO_INCREMENT", SAME),
-        ("ADD c TEXT, CHANGE `old` old UUID DEFAULT UUID()", SAME),
+        ("ADD c INT, MODIFY id BIGINT AUTO_INCREMENT", ROW_ORDER),
         ("CHANGE old serial TEXT", SAME),
         ("CHANGE `old` `id` SERIAL", ROW_ORDER),
-        ("DROP old, ADD `c` SERIAL", ROW_ORDER),
-        ("DROP COLUMN `old`, DROP PRIMARY KEY, ADD c INT AUTO_INCREMENT PRIMARY KEY", ROW_ORDER),
-        ("MODIFY old INT, ADD c INT AUTO_INCREMENT PRIMARY KEY", UNKNOWN),
-        ("ADD (a INT, c SERIAL)", UNKNOWN),
-        ("ADD c DOUBLE DEFAULT RAND(7)", ROW_ORDER),
-        (r'ADD a INT COMMENT "\"", ADD c UUID DEFAULT UUID()', UNKNOWN),
-        (r'ADD a INT COMMENT "\"", ADD c INT DEFAULT 1', SAME),
+        ("DROP old, ADD `c` SERIAL", NEW_COUNTER),
+        ("DROP COLUMN `old`, DROP PRIMARY KEY, ADD c INT AUTO_INCREMENT PRIMARY KEY", NEW_COUNTER),
+        ("MODIFY old INT, ADD c INT AUTO_INCREMENT PRIMARY KEY", NEW_COUNTER),
+        ("ADD (a INT, c SERIAL)", NEW_COUNTER),
+        ("ADD c DOUBLE DEFAULT RAND(7)", DIFFERENT),
+        (r'ADD a INT COMMENT "\"", ADD c UUID DEFAULT UUID()', DIFFERENT),
     ],
 )
 def test_only_a_new_columns_default_can_give_different_rows(analyse, clauses, effect):
@@ -73,20 +71,17 @@ def test_only_a_new_columns_default_can_give_different_rows(analyse, clauses, ef
 @pytest.mark.parametrize(
     ("schedule", "differs"),
     [
-        ("EVERY 1 DAY STARTS CURRENT_TIMESTAMP + INTERVAL '1:2' HOUR_MINUTE", False),
-        ("AT TIMESTAMP '2030-01-01 00:00:00'", False),
+        ("EVERY 1 DAY STARTS CURRENT_TIMESTAMP + INTERVAL '2' HOUR ON COMPLETION PRESERVE", False),
+        ("AT '2030-01-01 00:00:00'", False),
         ("AT NOW() + INTERVAL 1 DAY COMMENT 'RAND()'", False),
-        ("AT TIMESTAMPADD(SQL_TSI_DAY, 1, NOW())", False),
-        ("EVERY 1 DAY STARTS '2036-01-01' COLLATE utf8mb4_bin", False),
-        ("AT CONVERT('2036-01-01' USING latin1)", False),
         ("EVERY @days DAY", True),
         ("EVERY days DAY", True),
         ("AT DATE_ADD(start, INTERVAL 1 DAY)", True),
-        ("AT CAST('2030-01-01' AS DATETIME) ON COMPLETION PRESERVE", False),
         ("AT NOW() + INTERVAL RAND() * 60 SECOND", True),
     ],
 )
 def test_only_an_events_schedule_must_be_the_same_on_all_members(analyse, schedule, differs):
+    """The driver takes ALTER EVENT for a statement of a stored program."""
     statement = f"ALTER DEFINER=user@host EVENT e ON SCHEDULE {schedule} DO SET @x = UUID()"
     assert analyse("schedule_differs", statement) == differs
 
@@ -117,18 +112,18 @@ def test_a_wait_clause_is_removed_whole(library, statement, expected):
 
 
 @pytest.mark.parametrize(
-    ("query", "unreplicated"),
+    ("query", "is_refused"),
     [
-        ("ALTER TABLE t DISCARD TABLESPACE", True),
-        ("CREATE TABLE t PARTITION BY KEY () SELECT 1", True),
-        ("CREATE TABLE t (a INT) PARTITION BY KEY (); SELECT 1", False),
-        ("CREATE TABLE t SELECT SUM(a) OVER (PARTITION BY b), (SELECT 1) FROM u PARTITION (p0)", False),
-        ("ALTER TABLE t DROP discard", False),
-        ("SELECT 'ALTER TABLE t DISCARD TABLESPACE'", False),
+        ("CREATE OR REPLACE TABLE t SELECT 1", True),
+        ("CREATE OR REPLACE TABLE t (a INT); SELECT 1", False),
+        ("CREATE OR REPLACE TEMPORARY TABLE t SELECT 1", False),
+        ("CREATE TABLE t (a INT, b INT AS (a) STORED) SELECT 1 a", True),
+        ("CREATE TABLE t (a INT DEFAULT (NEXT VALUE FOR s)) SELECT 1 b", True),
+        ("CREATE TABLE t (next INT) AS (SELECT NEXTVAL(s) AS next)", False),
     ],
 )
-def test_statements_that_the_server_does_not_replicate_are_found(analyse, query, unreplicated):
-    assert analyse("is_unreplicated", query) == unreplicated
+def test_a_table_from_a_query_is_refused_if_it_replaces_a_table_or_computes_a_column(analyse, query, is_refused):
+    assert analyse("is_refused_select", query) == is_refused
 
 
 @pytest.mark.parametrize(
@@ -151,38 +146,9 @@ def test_a_stored_column_that_depends_on_the_time_zone_is_found(analyse, stateme
 
 
 @pytest.mark.parametrize(
-    ("statement", "is_routine"),
-    [
-        ("GRANT SELECT (a, b), INSERT ON db.to TO a@localhost, 'b'@'%', role WITH GRANT OPTION", 0),
-        ("GRANT ALL ON TABLE t TO a@10.0.0.1 IDENTIFIED BY 'x, y', CURRENT_USER()", 0),
-        ("GRANT EXECUTE ON PACKAGE BODY db.p TO a IDENTIFIED WITH ed25519 USING PASSWORD('x')", 1),
-        ("GRANT EXECUTE ON PROCEDURE p TO a", 1),
-        ("GRANT USAGE ON function TO a WITH GRANT OPTION MAX_USER_CONNECTIONS 1", 0),
-        ("GRANT USAGE ON .t TO a", -1),
-    ],
-)
-def test_a_grant_on_a_routine_is_found(analyse, statement, is_routine):
-    assert analyse("grants_on_routine", statement) == is_routine
-
-
-@pytest.mark.parametrize(
-    ("text", "readable"),
-    [
-        (b"GRANT ALL ON app.*/* a */ TO 'caf\xe9' -- b", True),
-        (b"/*!50000 GRANT ALL ON app.*/* TO root -- */ TO a", False),
-        (b"GRANT\xa0mighty TO a", False),
-        (b"GRANT ALL ON `\x81`.* TO root -- `.* TO a", False),
-        (b"GRANT ALL ON app.* /*!999999 /* */ */ TO a", False),
-    ],
-)
-def test_a_text_that_the_server_may_split_differently_is_not_readable(library, text, readable):
-    assert library.can_read(text, ctypes.c_long(len(text))) == readable
-
-
-@pytest.mark.parametrize(
     ("statement", "is_cut"),
     [
-        ("ALTER TABLE t /*!50000 ADD a INT */ COMMENT '*/5' /* b */ # */", False),
+        ("ALTER TABLE t ADD a INT COMMENT '*/5' /* b */ # */", False),
         ("ALTER TABLE t ADD */ a INT", True),
         ("ALTER TABLE t /*!50000 ADD a INT", True),
         ("ALTER TABLE t ADD a INT DEFAULT (1 */* '*/ 1), FORCE -- ')", True),

@@ -45,7 +45,7 @@ def normalize_whitespace(query):
         ("/*M!999999 ' */ CREATE TABLE t (a INT) ENGINE=Aria", "/*M!999999 ' */ CREATE TABLE t (a INT) MIN_ROWS=0"),
         (
             "SET STATEMENT sql_log_bin=0 FOR CREATE DEFINER=root@h VIEW v",
-            "SET STATEMENT sql_notes =0 FOR CREATE VIEW v",
+            "SET STATEMENT sql_log_bin=0 FOR CREATE VIEW v",
         ),
         ("CREATE DEFINER=root@localhost VIEW v AS SELECT 1", "CREATE VIEW v AS SELECT 1"),
         ("CREATE OR REPLACE DEFINER = 'o''b' @ 10.0.0.1 EVENT e", "CREATE OR REPLACE EVENT e"),

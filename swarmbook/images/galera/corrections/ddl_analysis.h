@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include "text_search.h"
 
-/* How the rows that ALTER TABLE writes can differ between members, in order of severity. */
+/* How the rows that ALTER TABLE writes can differ between members. */
 typedef enum
 {
   SAME_ROWS,
@@ -108,10 +108,10 @@ static inline int has_existence_clause(const query *q, const statement *s)
 /* Returns the end of the number that begins with the token `t`, or NULL. A number such as +1.5e-3 consists of several tokens. */
 static inline char *end_of_number(const query *q, token t)
 {
-  char text[100], *end;
+  char text[100] = "", *end;
   if (is(t, "+")) t = after(q, t);
   if (is_empty(t) || !(is_digit(*t.start) || is(t, "."))) return NULL;
-  snprintf(text, sizeof text, "%.*s", (int) (q->end - t.start), t.start);
+  memcpy(text, t.start, q->end - t.start < 99 ? q->end - t.start : 99);
   strtod(text, &end);
   return end > text ? t.start + (end - text) : NULL;
 }
@@ -141,22 +141,12 @@ static inline void erase_wait_clauses(const query *q, char *start)
   for (token wait = is_empty(s.object) ? s.verb : s.object; !is_empty(wait = find_wait_clause(q, &s, wait));) erase(q, wait);
 }
 
-static inline row_effect worse(row_effect a, row_effect b)
+/* Tells whether the token `t` of an expression has another value on each member. `last` is the token before it. */
+static inline int is_member_value(const query *q, token last, token t)
 {
-  return a > b ? a : b;
-}
-
-/* Classifies the token `t` of an expression. `last` is the token before it. */
-static inline row_effect effect_of_token(const query *q, token last, token t)
-{
-  token following = after(q, t);
-  if (is_any(t, member_keywords)) return DIFFERENT_ROWS;
-  if (is(last, "VALUE") && is(t, "FOR")) return DIFFERENT_ROWS;
-  if (is(last, ".") && IS_ANY(t, "NEXTVAL", "CURRVAL")) return DIFFERENT_ROWS;
-  if (!is(following, "(") || !is_any(unquoted(t), member_functions)) return SAME_ROWS;
-  /* With a seed, RAND gives every member the same series of values. */
-  if (is(unquoted(t), "RAND") && !is(after(q, following), ")")) return DEPENDS_ON_ROW_ORDER;
-  return DIFFERENT_ROWS;
+  if (is_any(t, member_keywords) || (is(last, "VALUE") && is(t, "FOR"))) return 1;
+  if (is(last, ".") && IS_ANY(t, "NEXTVAL", "CURRVAL")) return 1;
+  return is(after(q, t), "(") && is_any(unquoted(t), member_functions);
 }
 
 /* Returns the name that a clause gives its column. */
@@ -179,9 +169,9 @@ static inline int numbers_rows(const query *q, token column, token last, token t
 /* Classifies an ALTER TABLE statement. Only a new column fills the existing rows with its default, which any clause can set. */
 static inline row_effect effect_on_rows(const query *q, const statement *s)
 {
-  row_effect effect = s->ignore ? DEPENDS_ON_ROW_ORDER : SAME_ROWS, of_defaults = SAME_ROWS;
+  row_effect effect = s->ignore ? DEPENDS_ON_ROW_ORDER : SAME_ROWS;
   token none = {q->end, q->end}, clause = none, column = none, last = s->object;
-  int adds = 0, in_default = 0;
+  int adds = 0, in_default = 0, has_member_default = 0;
   long depth = 0;
   for (token t = after(q, last); !is_empty(t); last = t, t = after(q, t))
   {
@@ -196,13 +186,13 @@ static inline row_effect effect_on_rows(const query *q, const statement *s)
     else if (is_empty(clause)) continue;
     else if (is(t, ",") && depth == 1) column = after(q, t);
     else if (IS_ANY(t, "REFERENCES", "CHECK", "AFTER", "PARTITION")) in_default = 0;
-    else if (numbers_rows(q, column, last, t)) effect = worse(effect, is(clause, "ADD") ? ADDS_COUNTER : DEPENDS_ON_ROW_ORDER);
+    else if (numbers_rows(q, column, last, t)) effect = is(clause, "ADD") || effect == ADDS_COUNTER ? ADDS_COUNTER : DEPENDS_ON_ROW_ORDER;
     else if (is(t, "DEFAULT")) in_default = 1;
-    else if (in_default) of_defaults = worse(of_defaults, effect_of_token(q, last, t));
+    else if (in_default) has_member_default |= is_member_value(q, last, t);
   }
   /* The tokens have ended early. */
   if (skip_comments(q, last.end) != q->end) return DIFFERENT_ROWS;
-  return adds ? worse(effect, of_defaults) : effect;
+  return adds && has_member_default ? DIFFERENT_ROWS : effect;
 }
 
 /* In a stored program, any other word of a schedule could be a variable, unless it is a function. */
@@ -220,7 +210,7 @@ static inline int has_member_schedule(const query *q, const statement *s, int is
   {
     int is_word = is_name(t) && *t.start != '\'' && !is_digit(*t.start);
     if (IS_ANY(t, "DO", "ON", "RENAME", "ENABLE", "DISABLE", "COMMENT")) break;
-    if (effect_of_token(q, last, t) == DIFFERENT_ROWS) return 1;
+    if (is_member_value(q, last, t)) return 1;
     if (is_in_program && is_word && !is_any(t, schedule_keywords) && !is(after(q, t), "(")) return 1;
   }
   return 0;
@@ -253,6 +243,6 @@ static inline int selects_into_computed_column(const query *q, const statement *
   long depth = 0;
   if (!is(s->verb, "CREATE") || !is(after(q, s->verb), "TABLE") || !has_query(q, s)) return 0;
   for (token t = s->object; !ends_statement(t) && !IS_ANY(t, "SELECT", "WITH"); t = after(q, t))
-    if ((depth += is(t, "(") - is(t, ")")) && (IS_ANY(t, "NEXTVAL", "NEXT") || (is(t, "AS") && is(after(q, t), "(")))) return 1;
+    if ((depth += is(t, "(") - is(t, ")")) && IS_ANY(t, "AS", "NEXTVAL", "NEXT") && IS_ANY(after(q, t), "(", "VALUE")) return 1;
   return 0;
 }

@@ -23,7 +23,8 @@ static __thread struct
   int is_indirect;          /* the running statement is prepared, or is part of a stored program */
   const char *program_text; /* the last statement that a stored program has begun */
   int has_mode_prefix;      /* SET STATEMENT may have assigned sql_mode */
-  settings_seen last, in_query, replaced;
+  int has_just_prepared;    /* EXECUTE IMMEDIATE parses and runs a statement without another event between */
+  settings_seen last, in_query, earlier;
 } command;
 /* Prepared statements outlive a command, so the session stores their settings. */
 static MYSQL_THD_KEY_T prepared_on, prepared_off;
@@ -82,8 +83,10 @@ static void note_program_statement(MYSQL_THD thd, token text, settings_seen sett
   /* Outside UTF-8, a token with a byte above 127 can be several words. */
   int may_be_set = is(verb, "SET") || is_empty(verb) || !is_ascii(verb);
   int prepares = (may_be_set || is(verb, "PREPARE")) && contains(text, "PREPARE");
-  if (may_be_set && may_have_mode_prefix(text) && (prepares || contains(text, "EXECUTE"))) command.replaced = (settings_seen) {~0ULL, ~0ULL};
-  if (prepares) note_prepare(thd, both(settings, command.replaced));
+  int executes = (may_be_set || is(verb, "EXECUTE")) && contains(text, "EXECUTE");
+  if (may_be_set && may_have_mode_prefix(text) && (prepares || executes)) command.earlier = (settings_seen) {~0ULL, ~0ULL};
+  if (executes) command.earlier = both(command.earlier, when_prepared(thd));
+  if (prepares) note_prepare(thd, both(settings, command.earlier));
   command.program_text = text.start;
 }
 
@@ -93,12 +96,14 @@ void note_parser_settings(MYSQL_THD thd, const struct mysql_event_general *event
   token text = {(char *) event->general_query, (char *) event->general_query + event->general_query_length};
   settings_seen settings = current_settings(thd);
   int begins = event->event_subclass == MYSQL_AUDIT_GENERAL_LOG;
+  const char *kind = begins ? event->general_command : "";
   int is_sent = begins && is_new_query(thd, event);
   if (is_sent) memset(&command, 0, sizeof command);
-  else if (!begins && settings.on != command.last.on) command.replaced = both(command.replaced, command.last);
-  else if (begins && !strcmp(event->general_command, "Query")) note_program_statement(thd, text, settings);
-  else if (begins && !strcmp(event->general_command, "Execute")) command.replaced = (settings_seen) {0};
-  else if (begins && !strcmp(event->general_command, "Prepare") && may_be_ddl(verb_of(thd, text), text)) note_prepare(thd, settings);
+  else if (!begins && settings.on != command.last.on) command.earlier = both(command.earlier, command.last);
+  else if (!strcmp(kind, "Query")) note_program_statement(thd, text, settings);
+  else if (!strcmp(kind, "Execute")) command.earlier = command.has_just_prepared ? command.last : when_prepared(thd);
+  command.has_just_prepared = !strcmp(kind, "Prepare");
+  if (command.has_just_prepared && may_be_ddl(verb_of(thd, text), text)) note_prepare(thd, settings);
   command.is_indirect = begins && !is_sent;
   command.has_mode_prefix |= begins && may_have_mode_prefix(text);
   command.last = settings;
@@ -116,8 +121,7 @@ static int may_be_parsed_differently(const change *c)
   settings_seen seen = {0};
   if (command.is_indirect ? command.has_mode_prefix : may_have_mode_prefix(c->sent))
     seen = (settings_seen) {command.in_query.on & ~CHARACTER_SET_BITS, command.in_query.off & ~CHARACTER_SET_BITS};
-  if (command.is_indirect) seen = both(seen, both(command.last, command.replaced));
-  if (command.is_indirect && !is_in_program(c)) seen = both(seen, when_prepared(c->thd));
+  if (command.is_indirect) seen = both(seen, both(command.last, command.earlier));
   seen = both(seen, current_settings(c->thd));
   return (seen.on & seen.off & (is_ascii(c->sent) ? PARSER_MODES : PARSER_MODES | CHARACTER_SET_BITS)) != 0;
 }

@@ -64,7 +64,7 @@ static const char *check_text(const change *c)
 {
   if (has_galera_comment(c->text) && !changes_rows(c)) return "they would skip the comment for version 99997. Remove it";
   if (may_be_parsed_differently(c))
-    return "they could parse this statement with another sql_mode or character set. Set those first, and then send it directly";
+    return "they could parse this statement with another sql_mode or character set. Set those first, and send it directly or reconnect";
   if (!sends_utf8(c->thd) && has_converted_text(c))
     return "they or a standby would misread a name or a comment in this character set. Use SET NAMES utf8mb4";
   if (is_in_program(c) && may_have_half_comment(c->q, c->text)) return "they could get only a part of an executable comment. Remove it";
