@@ -15,9 +15,10 @@ from swarmbook.components.sql.statements import (
 )
 
 CONVERTED_ENGINES = ("MyISAM", "Aria", "MEMORY", "CSV", "ARCHIVE")
-_ENGINE = f"(?:{'|'.join(CONVERTED_ENGINES)}|HEAP)"
+CONVERTED_ENGINE = f"(?:{'|'.join(CONVERTED_ENGINES)}|HEAP|Maria)"
+_ENGINE_OPTION = rf"\bENGINE\b\s*=?\s*(?P<mark>['\"`]?){CONVERTED_ENGINE}\b(?P=mark)"
 _TABLE_OPTIONS = {
-    rf"\bENGINE\b\s*=?\s*(?P<mark>['\"`]?){_ENGINE}\b(?P=mark)": "ENGINE=InnoDB",
+    _ENGINE_OPTION: "ENGINE=InnoDB",
     r"\bROW_FORMAT\s*=?\s*(FIXED|PAGE)\b": "MIN_ROWS=0",
     r"\b(PAGE_CHECKSUM|TRANSACTIONAL)\s*=\s*[01]\b": "MIN_ROWS=0",
 }
@@ -53,6 +54,11 @@ def rewrite_for_galera(statement: Statement, database: str, definer_for: Callabl
     return statement.with_text(f"{text[: old.start()]}DEFINER={quote(user)}@`%` {rest}")
 
 
+def names_converted_engine(statement: Statement) -> bool:
+    """Tell whether a table's definition names an engine that :func:`rewrite_for_galera` replaces."""
+    return bool(top_level_matches(_ENGINE_OPTION, statement.text, statement.quoted))
+
+
 def _rewrite_table(statement: Statement) -> Statement:
     text = statement.text
     query = ""
@@ -63,7 +69,7 @@ def _rewrite_table(statement: Statement) -> Statement:
         for option in reversed(top_level_matches(pattern, text, statement.quoted)):
             text = text[: option.start()] + replacement + text[option.end() :]
     if statement.has_word("PARTITION"):
-        text = substitute(rf"\bENGINE\s*=\s*{_ENGINE}\b", "ENGINE=InnoDB", text, statement.quoted)
+        text = substitute(rf"\bENGINE\s*=\s*{CONVERTED_ENGINE}\b", "ENGINE=InnoDB", text, statement.quoted)
     for pattern, replacement in _MYSQL_ATTRIBUTES.items():
         text = substitute(pattern, replacement, text, statement.quoted)
     return statement.with_text(text + query)

@@ -15,6 +15,7 @@ from swarmbook.base.inputs import BadInput, decode_text
 from swarmbook.base.sql_text import without_row_values
 from swarmbook.book.book import Book
 from swarmbook.components.sql.dependencies import named_definitions
+from swarmbook.components.sql.ignored_keys import IgnoredKeys
 from swarmbook.components.sql.replacements import whole_database
 from swarmbook.components.sql.rewrite import replicable, rewrite_for_galera, with_standalone_ids
 from swarmbook.components.sql.schema import Definition, SchemaObject
@@ -261,6 +262,7 @@ def _script_statements(target: Target, skipped: Skipped) -> list[ScriptStatement
     released_digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
     content_digest = hashlib.sha256(f"{database} ".encode())
     transactions = Transactions()
+    ignored_keys = IgnoredKeys()
     preceding: dict[int, Statement] = {}
     items: list[ScriptStatement] = []
     statements = _statements(target.book, skipped)
@@ -273,6 +275,7 @@ def _script_statements(target: Target, skipped: Skipped) -> list[ScriptStatement
         digest.update(normalized)
         content_digest.update(normalized)
         released_digest.update(" ".join(code.split()).encode() + rest)
+        ignored_keys.follow(statement, database)
         was_uncommitted = transactions.has_changes
         if transactions.follow(statement) and was_uncommitted:
             items[-1] = replace(items[-1], commits=True, following=preceding)

@@ -28,6 +28,9 @@ _MISSING_COLLATIONS = {"10.11": "_0900_|^gb18030", "11.8": "_(bg|bs|gl|ja|mn_cyr
 _READ_PRIVILEGES = ("SELECT", "SHOW VIEW", "TRIGGER", "EVENT")
 _LATE_AUTO_INCREMENT = """AND EXTRA LIKE '%%auto_increment%%' AND (TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) NOT IN
 (SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.STATISTICS WHERE SEQ_IN_INDEX = 1 AND COLUMN_NAME IS NOT NULL)"""
+_FOREIGN_KEYS_QUERY = """SELECT CONCAT_WS('.', CONSTRAINT_SCHEMA, TABLE_NAME, CONSTRAINT_NAME),
+CONCAT_WS('.', UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME) FROM information_schema.REFERENTIAL_CONSTRAINTS
+WHERE CONSTRAINT_SCHEMA IN %s"""
 
 
 def _schema_findings(source: Source) -> Iterator[Finding]:
@@ -37,10 +40,16 @@ def _schema_findings(source: Source) -> Iterator[Finding]:
     def tables(condition: str) -> list[str]:
         return list(map(str, source.tables(condition)))
 
+    converted = tables(f"ENGINE IN {CONVERTED_ENGINES}")
     yield Finding(
-        "tables that are not InnoDB",
-        tables(f"ENGINE IN {CONVERTED_ENGINES}"),
-        "converted to InnoDB; a live migration locks them while it reads them",
+        "tables that are not InnoDB", converted, "converted to InnoDB; a live migration locks them while it reads them"
+    )
+    keys = source.server.rows(_FOREIGN_KEYS_QUERY, source.databases)
+    yield Finding(
+        "foreign keys to tables that are not InnoDB",
+        sorted(key for key, parent in keys if parent in converted),
+        "the conversion would activate them; drop the keys, or give their parents ENGINE=InnoDB",
+        BlockedMigration.COPY,
     )
     unsupported = tables(
         f"(ENGINE NOT IN {CONVERTED_ENGINES} AND ENGINE <> 'InnoDB' OR TABLE_TYPE = 'SYSTEM VERSIONED')"

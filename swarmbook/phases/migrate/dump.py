@@ -11,6 +11,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from swarmbook.agent.system_databases import SYSTEM_DATABASES
+from swarmbook.components.sql.ignored_keys import IgnoredKeys
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.sections import up_section
 from swarmbook.components.sql.skipped import AFTER_EXIT, Skipped, hides_a_statement
@@ -57,7 +58,7 @@ _CHANGES_TABLE = (
 _UTF8_WITHOUT_COLLATION = (
     r"(?<!SET\s)\b(?:CHARSET|CHARACTER\s+SET)\b[\s=]*(?P<charset>utf8(?:mb[34])?)\b(?!\s*(?:COLLATE|BINARY))"
 )
-_NON_TRANSACTIONAL = re.compile(r"\bENGINE\W+(MyISAM|Aria|MEMORY|HEAP)\b", re.I)
+_NON_TRANSACTIONAL = re.compile(r"\bENGINE\W+(MyISAM|M?Aria|MEMORY|HEAP|CSV)\b", re.I)
 _EMOJI = re.compile("[\U00010000-\U0010ffff]")
 #: By a dump's closing line, a pattern for the text that announces that line, and for the line itself as a group.
 _HEADERS_AND_TRAILERS = {
@@ -370,9 +371,11 @@ def read_dump(file: Path, database: str, contents: DumpContents) -> Iterator[Loa
     try:
         contents.origin = origin_of(file)
         selection = _Selection(contents, database, dumped_database=contents.origin.database)
+        ignored_keys = IgnoredKeys()
         yield from _session_settings(contents.origin)
         for statement in _statements(file, contents):
             label = f"line {statement.line}"
+            ignored_keys.follow(statement, selection.database)
             if selected := selection.select(statement):
                 contents.longest_statement = max(contents.longest_statement, len(selected.data))
                 yield LoadStatement(selection.database, selected, label)
