@@ -176,6 +176,7 @@ class Code(StrEnum):
     BINLOGS_PURGED = "binlogs-purged"
     CACHED_SEQUENCE = "cached-sequence"
     REFUSED_PROGRAM = "refused-program"
+    REFUSED_GRANT = "refused-grant"
     ZONED_COLUMN = "zoned-column"
     DEFAULT_CHANGED = "default-changed"
     DIVERGED_DATA = "diverged-data"
@@ -235,3 +236,17 @@ class Code(StrEnum):
     MIGRATION_COPY_UNFINISHED = "migration-copy-unfinished"
     MIGRATION_BACK_UNFINISHED = "migration-back-unfinished"
     MIGRATION_MOVED_BACK = "migration-moved-back"
+
+
+#: Failures that leave the cluster working, and that only the user can repair. The run fails, but later notebooks still run.
+NON_BLOCKING_CODES = frozenset(
+    {
+        Code.DIVERGED_DATA,
+        Code.STANDBY_DIFFERS,
+        Code.TABLES_NOT_REPLICATED,
+        Code.CACHED_SEQUENCE,
+        Code.REFUSED_PROGRAM,
+        Code.REFUSED_GRANT,
+        Code.ZONED_COLUMN,
+    }
+)

@@ -705,10 +705,24 @@ refused-program:
 
     - Replace `CREATE OR REPLACE TABLE ... SELECT` with `DROP TABLE IF EXISTS` and `CREATE TABLE ... SELECT`.
     - Remove an `ENGINE` other than InnoDB, make the table temporary, or list it in `mariadb_unreplicated`.
+    - Define a table's columns, instead of copying a table of another engine with `LIKE`.
     - Replace a write to a grant table with `GRANT`, `REVOKE` or `ALTER USER`.
 
     The check searches the program's text, so also remove such statements from its comments.
   test: tests/live/test_main_job.py::test_verify_names_the_objects_that_would_be_refused
+
+refused-grant:
+  title: An account or a stored program can no longer send GRANT
+  codes: [refused-grant]
+  means: The members accept `GRANT` only from an account with the global privileges `SELECT`, `INSERT`, `UPDATE`, `REFERENCES` and `CREATE USER`, because the other members would not check what an account may grant. An upgrade cannot leave this refusal off.
+  fix: |
+    Declare the privileges in `mariadb_grants`, or send `GRANT` with `swarmbook sql PARAMS --root`. Remove `GRANT` from each stored program that `verify` names.
+
+    Then remove the unusable option from each account or role, as root. Its other privileges stay:
+
+    - `REVOKE GRANT OPTION ON DATABASE.* FROM ACCOUNT`, for each line of `SHOW GRANTS FOR ACCOUNT` that has the option
+    - `REVOKE ADMIN OPTION FOR ROLE FROM ACCOUNT`
+  test: tests/unit/components/galera/test_refused_objects.py::test_the_accounts_and_programs_whose_grant_is_refused_are_named
 
 zoned-column:
   title: A generated column depends on the session's time zone

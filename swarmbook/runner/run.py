@@ -17,7 +17,7 @@ lazy from papermill import execute_notebook
 lazy from papermill.exceptions import PapermillExecutionError
 lazy from papermill.translators import translate_parameters
 
-from swarmbook.base.codes import Code
+from swarmbook.base.codes import NON_BLOCKING_CODES, Code
 from swarmbook.base.errors import ERROR_MIME, Interrupted, SwarmbookError, UsageError, exit_code_for
 from swarmbook.base.extensions import Extension
 from swarmbook.base.external_errors import to_swarmbook_error
@@ -82,8 +82,6 @@ ADAPT_EXAMPLES: Extension[ExampleAdapter] = Extension("swarmbook.params.names:ad
 #: Login errors stop a run even with ``continue_on_failure``. Later notebooks could not log in either, and sshd
 #: penalizes repeated attempts (PerSourcePenalties).
 _LOGIN_ERRORS = frozenset(code.value for code in (Code.LOGIN_REFUSED, Code.HOST_KEY_CHANGED, Code.KEY_GONE))
-#: Failures that leave the cluster working, and that no run can repair. The run fails, but later notebooks still run.
-_NON_BLOCKING_ERRORS = frozenset([Code.DIVERGED_DATA, Code.STANDBY_DIFFERS, Code.REFUSED_PROGRAM, Code.ZONED_COLUMN])
 
 
 class _StepListener:
@@ -305,7 +303,7 @@ def _stops_run(record: NotebookRecord, *, continue_on_failure: bool) -> bool:
     code = (record.error or {}).get("code")
     if record.status == states.INTERRUPTED or code in _LOGIN_ERRORS:
         return True
-    return not continue_on_failure and code not in _NON_BLOCKING_ERRORS
+    return not continue_on_failure and code not in NON_BLOCKING_CODES
 
 
 def _recorded_parameters(jobs: Sequence[NotebookJob]) -> dict[str, Any]:

@@ -139,6 +139,7 @@ class Galera:
         updating: Nodes on which an update has yet to stop the member's old container, as after an interrupted run.
         replacement: Whether a standby has taken over from this cluster.
         deferral: Why the members must not get the refusals that an earlier release lacked; empty if they can.
+        refused_grants: Describes the accounts and programs whose GRANT statements the upgrade stops.
     """
 
     members: Mapping[str, Member]
@@ -152,6 +153,7 @@ class Galera:
     updating: frozenset[str] = frozenset()
     replacement: Replacement = field(default_factory=Replacement)
     deferral: str = ""
+    refused_grants: str = ""
 
     @property
     def about_to_restart(self) -> list[str]:

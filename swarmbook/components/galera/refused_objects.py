@@ -11,22 +11,29 @@ from swarmbook.components.galera.members import query_probe
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
-_MAX_LISTED = 10
+_MAX_LISTED = 200
 _REPLACED_TABLE = r"\bCREATE\s+OR\s+REPLACE\s+TABLE\b[^;]*\b(SELECT\b|VALUES\s*\()"
 _SYSTEM_TABLE_WRITE = (
-    r"\b(INSERT\s+(IGNORE\s+)?INTO|REPLACE\s+INTO|UPDATE|DELETE\s+FROM)\s+`?mysql`?\."
+    r"\b(INSERT|REPLACE|UPDATE|DELETE)\s+((\w+_PRIORITY|DELAYED|QUICK|IGNORE|INTO|(\w+\s+)?FROM)\s+)*`?mysql`?\s*\.\s*"
     r"`?(user|global_priv|db|\w+_priv|roles_mapping|proc|event)\b"
 )
-_OTHER_ENGINE = (
-    r"\bCREATE\s+(OR\s+REPLACE\s+)?TABLE\s++(IF\s+NOT\s+EXISTS\s++)?+(?!(\S+\.)?`?({listed})\b)"
-    r"[^;]*\bENGINE\W+(MyISAM|M?Aria|MEMORY|HEAP|CSV|MERGE|MRG_MyISAM)\b"
-)
-_PROGRAMS_QUERY = f"""SELECT JSON_ARRAY(CONCAT(LOWER(kind), ' ', db, '.', name)) FROM (
-  SELECT ROUTINE_TYPE kind, ROUTINE_SCHEMA db, ROUTINE_NAME name, ROUTINE_DEFINITION body FROM information_schema.ROUTINES
-  UNION ALL SELECT 'EVENT', EVENT_SCHEMA, EVENT_NAME, EVENT_DEFINITION FROM information_schema.EVENTS
-  UNION ALL SELECT 'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_STATEMENT FROM information_schema.TRIGGERS
-) programs WHERE {holds_data_sql("db")} AND (body RLIKE _utf8mb3 x'{{always}}' OR body RLIKE _utf8mb3 x'{{engine}}' AND NOT EXISTS
-  (SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'DISABLED')) ORDER BY 1"""  # noqa: S608 - constants
+_UNLISTED_TABLE = r"\b(CREATE\s+(OR\s+REPLACE\s+)?|ALTER\s+((ONLINE|IGNORE)\s+)*)TABLE\b\s*+(IF\s+(NOT\s+)?EXISTS\b\s*+)?+(?!{listed})"
+_OTHER_ENGINE = r"[^;]*\bENGINE\W+(MyISAM|M?Aria|MEMORY|HEAP|CSV|MERGE|MRG_MyISAM|ARCHIVE|BLACKHOLE)\b"
+#: The name of the copied table follows.
+_COPY_OF = r"[^;\s]+[\s(]+LIKE\s+(\S+\.)?`?\Q"
+_PROGRAMS = f"""(SELECT CONCAT(LOWER(kind), ' ', db, '.', name) program, CONCAT(body, CHAR(0 USING utf8mb3), db) body FROM (
+    SELECT ROUTINE_TYPE kind, ROUTINE_SCHEMA db, ROUTINE_NAME name, ROUTINE_DEFINITION body FROM information_schema.ROUTINES
+    UNION ALL SELECT 'EVENT', EVENT_SCHEMA, EVENT_NAME, EVENT_DEFINITION FROM information_schema.EVENTS
+    UNION ALL SELECT 'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_STATEMENT FROM information_schema.TRIGGERS
+  ) kinds WHERE {holds_data_sql("db")}) programs"""  # noqa: S608 - constants
+_PROGRAMS_QUERY = f"""SET @prefers_innodb = NOT EXISTS
+  (SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'DISABLED');
+SELECT JSON_ARRAY(program) FROM {_PROGRAMS}
+  WHERE body RLIKE _utf8mb3 x'{{always}}' OR @prefers_innodb AND body RLIKE _utf8mb3 x'{{engine}}'
+UNION SELECT JSON_ARRAY(program) FROM {_PROGRAMS} JOIN information_schema.TABLES
+  WHERE @prefers_innodb AND {holds_data_sql("TABLE_SCHEMA")} AND ENGINE <> 'InnoDB' AND body RLIKE _utf8mb3 x'{{copy}}'
+    AND body RLIKE CONCAT(_utf8mb3 x'{{copy}}', TABLE_NAME, _utf8mb3 x'{{end}}')
+ORDER BY 1"""  # noqa: S608 - constants
 
 # The server describes the period of a system-versioned table as generated columns too.
 _IS_GENERATED = "GENERATION_EXPRESSION NOT IN ('ROW START', 'ROW END')"
@@ -60,13 +67,27 @@ class TimeColumn:
     affects_appliers: bool
 
 
+def _name_pattern(name: str) -> str:
+    return rf"(`{re.escape(name)}`|{re.escape(name)}(?![\w$]))"
+
+
+def _table_pattern(table: str) -> str:
+    """Match exactly this ``DATABASE.TABLE``. The query appends a zero byte and the program's database to each body."""
+    database, _, name = table.partition(".")
+    in_own_database = rf"(?=[^\x00]*\x00{re.escape(database)}\z)"
+    return rf"(?-i:({_name_pattern(database)}\.|{in_own_database}){_name_pattern(name)}(?!\.))"
+
+
 def refused_programs_probe(service: str, unreplicated: Iterable[str]) -> Probe[tuple[str, ...] | None]:
     """Build a probe for the stored programs that contain a refused statement. It returns None if the member is down."""
-    listed = "|".join(re.escape(name.partition(".")[2]) for name in unreplicated)
-    query = _PROGRAMS_QUERY.format(
-        always=f"(?i){_REPLACED_TABLE}|{_SYSTEM_TABLE_WRITE}".encode().hex(),
-        engine=f"(?i){_OTHER_ENGINE.format(listed=listed or '(?!)')}".encode().hex(),
-    )
+    unlisted_table = _UNLISTED_TABLE.format(listed="|".join(map(_table_pattern, unreplicated)) or "(?!)")
+    patterns = {
+        "always": f"(?i){_REPLACED_TABLE}|{_SYSTEM_TABLE_WRITE}",
+        "engine": f"(?i){unlisted_table}{_OTHER_ENGINE}",
+        "copy": f"(?i){unlisted_table}{_COPY_OF}",
+        "end": r"\E(?![\w$])",
+    }
+    query = _PROGRAMS_QUERY.format_map({name: pattern.encode().hex() for name, pattern in patterns.items()})
     return query_probe(service, query, lambda name: line(str(name)))
 
 
@@ -102,13 +123,14 @@ def zoned_columns(columns: Iterable[TimeColumn]) -> list[str]:
     return names
 
 
-def format_objects(names: Sequence[str]) -> str:
+def format_objects(names: Sequence[str], limit: int = _MAX_LISTED) -> str:
     """List the first names, and count the others."""
-    others = [f"and {len(names) - _MAX_LISTED} others"] if len(names) > _MAX_LISTED else []
-    return ", ".join([*names[:_MAX_LISTED], *others])
+    others = [f"and {len(names) - limit} others"] if len(names) > limit else []
+    return ", ".join([*names[:limit], *others])
 
 
-def _check_none(title: str, names: Sequence[str] | None, code: Code) -> Check:
+def check_none(title: str, names: Sequence[str] | None, code: Code) -> Check:
+    """Check that a member has responded, and has named no object."""
     actual = "no member responded" if names is None else format_objects(names) or "none"
     return Check(
         "cluster",
@@ -122,10 +144,10 @@ def _check_none(title: str, names: Sequence[str] | None, code: Code) -> Check:
 
 def check_programs(programs: Sequence[str] | None) -> Check:
     """Check that no stored program contains a refused statement."""
-    return _check_none("stored programs with a refused statement", programs, Code.REFUSED_PROGRAM)
+    return check_none("stored programs with a refused statement", programs, Code.REFUSED_PROGRAM)
 
 
 def check_time_columns(columns: Iterable[TimeColumn] | None) -> Check:
     """Check that no generated column can differ because of a session's time zone."""
     names = None if columns is None else zoned_columns(columns)
-    return _check_none("generated columns that depend on the time zone", names, Code.ZONED_COLUMN)
+    return check_none("generated columns that depend on the time zone", names, Code.ZONED_COLUMN)

@@ -4,6 +4,7 @@ from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.digest_sql import QUOTED_TABLE
 from swarmbook.components.galera.members import query_probe
+from swarmbook.components.galera.refused_objects import check_none
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
@@ -29,8 +30,4 @@ def cached_sequences_probe(service: str) -> Probe[tuple[str, ...] | None]:
 
 def check_sequences(cached: tuple[str, ...] | None) -> Check:
     """Check that no sequence can repeat a value."""
-    actual = "no member responded" if cached is None else ", ".join(cached) or "none"
-    code = Code.CACHED_SEQUENCE if cached else Code.CHECK_FAILED
-    return Check(
-        "cluster", "sequences that could repeat a value", wanted="none", seen=actual, ok=cached == (), code=code
-    )
+    return check_none("sequences that could repeat a value", cached, Code.CACHED_SEQUENCE)

@@ -15,7 +15,7 @@ from swarmbook.components.galera.deployed_choices import choices_entry
 from swarmbook.components.galera.members import ROLES, consul_name, endpoint_name, member_name
 from swarmbook.components.galera.replication_source import source_secrets
 from swarmbook.components.galera.scripts import Scripts
-from swarmbook.components.galera.settings import settings_of
+from swarmbook.components.galera.settings import allows_only_innodb, settings_of
 from swarmbook.components.galera.sizing import Machine, Sizes, sizes_for
 from swarmbook.components.images.delivery import image_of
 from swarmbook.components.swarm import stack
@@ -94,7 +94,9 @@ def member_secret_names(params: Params, node: str) -> frozenset[str]:
 
 def refusal_mode(params: Params) -> str:
     """Name the server's mode, because each mode refuses other statements."""
-    return "corrections" if params.mariadb_corrections else "stock"
+    if params.mariadb_corrections:
+        return "corrections"
+    return "stock" if allows_only_innodb(params) else "none"
 
 
 def build_stack(

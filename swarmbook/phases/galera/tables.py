@@ -1,11 +1,12 @@
 """Find the tables that Galera does not replicate, and those without a primary key."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.members import query_probe
+from swarmbook.components.galera.refused_objects import format_objects
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
@@ -15,10 +16,8 @@ CONVERTED_SUFFIX = "__swarmbook"
 ORIGINAL_SUFFIX = "__unreplicated"
 #: Reported as the engine of a table whose conversion has not finished.
 CONVERTING = "conversion not finished"
-#: Limits the tables that the query returns.
-_MAX_TABLES = 200
-#: Limits the tables that a check names.
-_MAX_LISTED = 10
+#: Limits the accepted tables that a check names.
+_MAX_ACCEPTED = 10
 # The rows are grouped instead of joined: information_schema has no indexes, so a join would take quadratic time.
 _QUERY = f"""SELECT JSON_ARRAY(db, name, COALESCE(engine, 'broken'), type = 'BASE TABLE' AND NOT has_trigger) FROM (
   SELECT MAX(db) db, MAX(name) name, MAX(engine) engine, MAX(type) type, MAX(has_key) has_key, MAX(has_trigger) has_trigger FROM (
@@ -28,7 +27,7 @@ _QUERY = f"""SELECT JSON_ARRAY(db, name, COALESCE(engine, 'broken'), type = 'BAS
   ) facts GROUP BY BINARY facts.db, BINARY facts.name
 ) t WHERE type NOT IN ('VIEW', 'SEQUENCE') AND {holds_data_sql("db")}
   AND (COALESCE(engine, '') <> 'InnoDB' OR NOT has_key OR name RLIKE '{CONVERTED_SUFFIX}$')
-ORDER BY name NOT RLIKE '{CONVERTED_SUFFIX}$', engine <=> 'InnoDB' OR name RLIKE '{ORIGINAL_SUFFIX}$', 1 LIMIT {_MAX_TABLES}"""  # noqa: S608 - constants
+ORDER BY name NOT RLIKE '{CONVERTED_SUFFIX}$', engine <=> 'InnoDB' OR name RLIKE '{ORIGINAL_SUFFIX}$', 1"""  # noqa: S608 - constants
 
 
 @dataclass(frozen=True)
@@ -72,11 +71,6 @@ def _parse_table(database: object, table: object, engine: object, plain: object)
     return Table(schema, name, line(str(engine)), bool(plain))
 
 
-def _format_list(tables: Sequence[Table], more: str) -> str:
-    others = [f"and {len(tables) - _MAX_LISTED}{more} others"] if len(tables) > _MAX_LISTED else []
-    return ", ".join([*(f"{table.name} ({table.problem})" for table in tables[:_MAX_LISTED]), *others])
-
-
 def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str], *, one_writer: bool) -> Check:
     """Check that every table is replicated safely.
 
@@ -89,14 +83,12 @@ def check_replicated(tables: tuple[Table, ...] | None, accepted: Collection[str]
     title = "tables that are not replicated, or lack a primary key"
     if tables is None:
         return Check("cluster", title, wanted=expected, seen="no member responded", ok=False)
-    safe = [
-        t
-        for t in tables
-        if t.name in accepted or t.table.endswith(ORIGINAL_SUFFIX) or (one_writer and t.engine == "InnoDB")
-    ]
-    bad = [table for table in tables if table not in safe]
-    more = " or more" if len(tables) == _MAX_TABLES else ""
-    actual = (_format_list(bad, more) or "none") + (f"; accepted: {_format_list(safe, more)}" if safe else "")
+    safe: list[str] = []
+    bad: list[str] = []
+    for table in tables:
+        is_safe = table.table.endswith(ORIGINAL_SUFFIX) or (one_writer and table.engine == "InnoDB")
+        (safe if is_safe or table.name in accepted else bad).append(f"{table.name} ({table.problem})")
+    actual = (format_objects(bad) or "none") + (f"; accepted: {format_objects(safe, _MAX_ACCEPTED)}" if safe else "")
     return Check(
         "cluster",
         title,

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from swarmbook.agent.system_databases import VERIFY_SCHEMA
-from swarmbook.base.codes import Code
+from swarmbook.base.codes import NON_BLOCKING_CODES, Code
 from swarmbook.base.errors import WaitTimeout, WorldError
 from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
@@ -21,6 +21,7 @@ from swarmbook.components.galera.diverged import diverged_datadir_checks, diverg
 from swarmbook.components.galera.lost_names import find_lost_names, lost_name_checks, unchecked_name_checks
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.positions import save_positions
+from swarmbook.components.galera.refused_grants import check_grantors, refused_grantors_probe
 from swarmbook.components.galera.refused_objects import (
     check_programs,
     check_time_columns,
@@ -61,8 +62,6 @@ _STATUS_VARIABLES = (
 )
 #: Seconds that an agent may take to make a Synced member writable, even under load.
 _WRITABLE_TIMEOUT_S = 30
-#: A run continues after an error with one of these codes, so they must not hide another failure.
-_NON_BLOCKING = (Code.DIVERGED_DATA, Code.REFUSED_PROGRAM, Code.ZONED_COLUMN)
 
 
 @dataclass(frozen=True)
@@ -216,6 +215,7 @@ def _refused_object_checks(book: Book, node: str, *, has_corrections: bool) -> l
         checks.append(
             check_programs(host.ask(refused_programs_probe(service, book.params.mariadb_unreplicated), quiet=True))
         )
+        checks.append(check_grantors(host.ask(refused_grantors_probe(service), quiet=True)))
     return checks
 
 
@@ -224,8 +224,9 @@ def _table_with_next_commands(rows: list[Check]) -> CheckTable:
     commands = [f"swarmbook explain {code}" for code in codes]
     if Code.DIVERGED_DATA in codes:
         commands.append("swarmbook set-aside PARAMS")
-    if any(not row.ok and row.code not in _NON_BLOCKING for row in rows):
-        rows = [replace(row, code=Code.CHECK_FAILED) if row.code in _NON_BLOCKING else row for row in rows]
+    # A run continues after these codes, so they must not hide another failure.
+    if any(not row.ok and row.code not in NON_BLOCKING_CODES for row in rows):
+        rows = [replace(row, code=Code.CHECK_FAILED) if row.code in NON_BLOCKING_CODES else row for row in rows]
     return CheckTable(rows, next="; then: ".join(commands))
 
 

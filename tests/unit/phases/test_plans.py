@@ -430,6 +430,8 @@ def test_galera_plans_match_their_cases(file: Path) -> None:
             left_out=tuple(observed.get("left_out", ())),
             has_served=observed.get("has_served", False),
             updating=frozenset(observed.get("updating", ())),
+            deferral=observed.get("deferral", ""),
+            refused_grants=observed.get("refused_grants", ""),
         )
         return partial(galera.bootstrap.plan, galera_stack, galera_state)
 

@@ -22,8 +22,8 @@ M, P = Table("app", "m", "MyISAM"), Table("app", "p", "InnoDB")
         ((M,), ["app.m", "app.other"], False, True, "none; accepted: app.m"),
         ((Table("app", "m__unreplicated", "MyISAM"),), [], False, True, "original of a converted table"),
         (None, [], True, False, "no member responded"),
-        (tuple(Table("app", f"t{n}", "Aria") for n in range(12)), [], True, False, "and 2 others"),
-        (tuple(Table("app", f"t{n}", "Aria") for n in range(200)), [], True, False, "and 190 or more others"),
+        (tuple(Table("app", f"t{n}", "Aria") for n in range(202)), [], True, False, "t199 (Aria), and 2 others"),
+        (tuple(Table("app", f"t{n}", "InnoDB") for n in range(12)), [], True, True, "and 2 others"),
     ],
 )
 def test_unreplicated_tables_fail_the_check_unless_accepted(tables, accepted, one_writer, ok, expected):
