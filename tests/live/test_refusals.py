@@ -6,7 +6,7 @@ import pymysql
 import pytest
 from pymysql.constants import CLIENT
 
-from swarmbook.components.galera.digest_sql import STORED_ROWS_DIGEST
+from swarmbook.components.galera.digest_sql import ROWS_DIGEST
 from swarmbook.components.galera.digests import _ACCOUNT_DIGESTS_SQL
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.server import Server
@@ -274,6 +274,6 @@ def test_the_digests_of_accounts_differ_only_after_a_local_change(cluster):
 def test_the_digest_of_a_table_covers_its_stored_columns(cluster):
     with connect(cluster) as root:
         run(root, "ALTER TABLE t ADD unstored INT AS (id) VIRTUAL")
-        run(root, f"BEGIN NOT ATOMIC FOR t IN (SELECT 'test' AS db, 't' AS name) DO {STORED_ROWS_DIGEST}; END FOR; END")
+        run(root, f"BEGIN NOT ATOMIC FOR t IN (SELECT 'test' AS db, 't' AS name) DO {ROWS_DIGEST}; END FOR; END")
         ((digest,),) = run(root, "SELECT @digest")
     assert b"`day`" in digest and b"unstored" not in digest

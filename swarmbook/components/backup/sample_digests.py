@@ -16,6 +16,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.components.backup.logs import BinlogPosition
 from swarmbook.components.galera.digest_sql import (
     DDL_COUNT,
+    IS_STORED_COLUMN,
     QUOTED_IDENTIFIER,
     QUOTED_TABLE,
     ROWS_DIGEST,
@@ -46,7 +47,7 @@ _DIGESTS_SQL = f"""BEGIN NOT ATOMIC
     IF SYSDATE() < deadline THEN
       {ROWS_DIGEST};
       SELECT GROUP_CONCAT({QUOTED_IDENTIFIER.format("COLUMN_NAME")}) INTO @names
-        FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND IS_GENERATED = 'NEVER';
+        FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND {IS_STORED_COLUMN};
       SELECT IF(COUNT(SUB_PART), NULL, GROUP_CONCAT({_KEY_COLUMN} ORDER BY SEQ_IN_INDEX)) INTO @key
         FROM information_schema.STATISTICS
         WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND INDEX_NAME = 'PRIMARY' AND COLUMN_NAME <> 'row_end';

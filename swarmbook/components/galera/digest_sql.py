@@ -28,21 +28,16 @@ QUOTED_TABLE = f"CONCAT({QUOTED_IDENTIFIER.format('t.db')}, '.', {QUOTED_IDENTIF
 #: The SQL strings that precede and follow a value in its hash.
 _BEFORE_VALUE, _AFTER_VALUE = _VALUE_HASH.replace("'", "''").split("{0}")
 
-
-def _rows_digest(column_filter: str) -> str:
-    return f"""SELECT GROUP_CONCAT('{_BEFORE_VALUE}', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '{_AFTER_VALUE}'
-                        ORDER BY ORDINAL_POSITION) INTO @columns
-      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND ({column_filter});
-    SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
-
-
-#: Sets @digest to an SQL expression that counts and hashes the rows of the table named by t.db and t.name. FLOAT values
-#: are converted to DOUBLE, because a FLOAT prints only six digits. Backups store these digests.
-ROWS_DIGEST = _rows_digest("IS_GENERATED = 'NEVER'")
-#: The same with stored generated columns, except for the period of a system-versioned table.
-STORED_ROWS_DIGEST = _rows_digest(
-    "IS_GENERATED = 'NEVER' OR EXTRA LIKE 'STORED%' AND GENERATION_EXPRESSION NOT IN ('ROW START', 'ROW END')"
+#: The condition for the columns whose values a table stores, except for the period of a system-versioned table.
+IS_STORED_COLUMN = (
+    "(IS_GENERATED = 'NEVER' OR EXTRA LIKE 'STORED%' AND GENERATION_EXPRESSION NOT IN ('ROW START', 'ROW END'))"
 )
+#: Sets @digest to an SQL expression that counts and hashes the rows of the table named by t.db and t.name. FLOAT values
+#: are converted to DOUBLE, because a FLOAT prints only six digits.
+ROWS_DIGEST = f"""SELECT GROUP_CONCAT('{_BEFORE_VALUE}', {QUOTED_IDENTIFIER.format("COLUMN_NAME")}, IF(DATA_TYPE = 'float', ' + 0e0', ''), '{_AFTER_VALUE}'
+                        ORDER BY ORDINAL_POSITION) INTO @columns
+      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = t.db AND TABLE_NAME = t.name AND {IS_STORED_COLUMN};
+    SET @digest = CONCAT('CONCAT(COUNT(*), '':'', IFNULL(SUM({HASH_64.format("CONCAT(', IFNULL(@columns, 0), ')")}), 0))')"""  # noqa: S608 - constants
 
 
 def row_hash(values: Iterable[str]) -> str:

@@ -17,8 +17,8 @@ from swarmbook.components.galera.digest_sql import (
     DDL_COUNT,
     HASH_64,
     QUOTED_TABLE,
+    ROWS_DIGEST,
     SESSION_SETTINGS,
-    STORED_ROWS_DIGEST,
     SYNC_WAIT,
 )
 from swarmbook.components.galera.members import (
@@ -167,7 +167,7 @@ _GENERATE_CHECKSUMS_SQL = f"""SELECT CONCAT('SELECT JSON_ARRAY(''before'', ', {D
             FROM {_CHECKSUMMED_TABLES}
             HAVING IF(@selected = '', CRC32(object) % @batches = @batch, FIND_IN_SET(object, @selected))) DO
     SET @start = CONCAT('SELECT JSON_ARRAY(''digest'', _utf8mb4 0x', t.object, ', ');
-    {STORED_ROWS_DIGEST};
+    {ROWS_DIGEST};
     SELECT CONCAT(@start, QUOTE(''), ')// ', @start, @digest, ') FROM ', {QUOTED_TABLE},
       ' WHERE @@in_transaction HAVING @@in_transaction// ROLLBACK TO unlocked//');
   END FOR;
