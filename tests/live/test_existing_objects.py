@@ -7,10 +7,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from swarmbook.components.backup.sample_digests import restored_sample_probe
+from swarmbook.components.backup.sample_digests import sample_probe
 from swarmbook.components.backup.table_checks import table_report_probe
 from swarmbook.components.galera import members, refused_grants, refused_objects
 from swarmbook.components.galera.digests import _GENERATE_CHECKSUMS_SQL
+from swarmbook.params import Params
+from swarmbook.phases.backup import restore_test
 from swarmbook.phases.restore.table_copy import Database, copy_tables
 from swarmbook.ssh.channel import Output
 from swarmbook.ssh.probe import read_facts
@@ -38,13 +40,8 @@ def client(servers, script, *options):
 
 
 def by_test_restore(servers):
-    probe = restored_sample_probe([*servers.exec_prefix, "mariadb", *login(servers)], "seed", 60)
+    probe = sample_probe([*servers.exec_prefix, "mariadb", *login(servers)], "seed", 60)
     return probe.read(read_facts(shell(probe.command).stdout)).digests["test.visit"]
-
-
-def by_test_restore_without_logs(servers):
-    probe = table_report_probe(servers.exec_prefix[-1], login(servers), check=False)
-    return probe.read(read_facts(shell(probe.command).stdout)).checksums["test.visit"]
 
 
 def by_deep_verify(servers):
@@ -54,7 +51,7 @@ def by_deep_verify(servers):
     return client(servers, f"BEGIN// SAVEPOINT unlocked// {checksums}", "--delimiter=//").splitlines()[-1]
 
 
-@pytest.mark.parametrize("digest", [by_test_restore, by_test_restore_without_logs, by_deep_verify])
+@pytest.mark.parametrize("digest", [by_test_restore, by_deep_verify])
 def test_a_comparison_notices_another_value_in_a_stored_column(cluster, digest):
     with connect(cluster) as root:
         run(root, VISITS)
@@ -62,6 +59,35 @@ def test_a_comparison_notices_another_value_in_a_stored_column(cluster, digest):
         assert digest(cluster) == before
         run(root, RECOMPUTE)
     assert digest(cluster) != before
+
+
+def test_a_test_restore_without_logs_notices_another_value_in_a_stored_column(cluster, monkeypatch):
+    """The second member stands in for the restored server."""
+
+    def ask(probe, **_):
+        if probe is position:
+            return Mock(position="unchanged")
+        command = probe.command.replace("--user=root", f"--socket={cluster.socket(1)}")
+        return probe.read(read_facts(shell(command).stdout))
+
+    def compare():
+        restored = ask(table_report_probe(container, restore_test.LOGIN))
+        book = Mock(params=Params())
+        return restore_test._compare_with_member(
+            book, Mock(ask=ask), container, "", Mock(position="unchanged"), restored
+        )[0]
+
+    container = cluster.exec_prefix[-1]
+    position = Mock()
+    monkeypatch.setattr(restore_test, "member_position_probe", lambda *_: position)
+    monkeypatch.setattr(restore_test, "_SERVER_CONTAINER", container)
+    monkeypatch.setattr(restore_test, "LOGIN", [f"--socket={cluster.socket(2)}"])
+    with connect(cluster) as root:
+        run(root, VISITS)
+        assert compare().ok
+        run(root, f"SET wsrep_on = OFF; {RECOMPUTE}; SET wsrep_on = ON")
+        assert compare().seen == "different: test.visit"
+        run(root, "DROP TABLE visit")
 
 
 def test_a_restored_table_has_the_stored_values_of_its_backup_or_is_refused(cluster):

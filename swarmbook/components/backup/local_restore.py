@@ -15,7 +15,7 @@ from swarmbook.base.wait import wait_for
 from swarmbook.components.backup.applier import RELAY_INDEX, RELAY_LOG, applier_options, apply_command, require_applied
 from swarmbook.components.backup.mbstream import RAISE_FILE_LIMIT, Reader, prepare_command, required_space
 from swarmbook.components.backup.relay_log import RelayLog
-from swarmbook.components.backup.sample_digests import Sample, restored_sample_probe
+from swarmbook.components.backup.sample_digests import Sample, sample_probe
 from swarmbook.components.backup.server_options import RESTORED_SERVER_OPTIONS
 from swarmbook.components.backup.table_checks import TableReport, table_report_probe
 from swarmbook.model.snapshots import Snapshot
@@ -72,7 +72,7 @@ def restore_and_check(
         with _server(data, settings, timeout_s) as login:
             if replay is not None:
                 _apply(replay.log, login, timeout_s)
-                restored = _ask(restored_sample_probe(["mariadb", *login], replay.sample.seed, timeout_s), timeout_s)
+                restored = _ask(sample_probe(["mariadb", *login], replay.sample.seed, timeout_s), timeout_s)
                 if differing := replay.sample.differing(restored):
                     raise RestoreFailed(f"these tables differ from the member's: {', '.join(differing)}"[:1000])
             return _read_tables(login, timeout_s)

@@ -147,6 +147,6 @@ def sample_member(ask: Callable[[Probe[Sample]], Sample], client: Sequence[str],
     )
 
 
-def restored_sample_probe(client: Sequence[str], seed: str, timeout_s: int) -> Probe[Sample]:
-    """Build a probe for the same sample on a restored server."""
+def sample_probe(client: Sequence[str], seed: str, timeout_s: int) -> Probe[Sample]:
+    """Build a probe for the sample that a seed selects, on a server that takes no writes."""
     return _probe(client, _DIGESTS_SQL.format(seed=seed, seconds=timeout_s), seed)

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import secrets
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -28,7 +29,7 @@ from swarmbook.components.backup.repository import (
     repository_of,
 )
 from swarmbook.components.backup.restic import Contents
-from swarmbook.components.backup.sample_digests import Sample, can_replay, restored_sample_probe, sample_member
+from swarmbook.components.backup.sample_digests import Sample, can_replay, sample_member, sample_probe
 from swarmbook.components.backup.source import choose_backup_source, first_caught_up
 from swarmbook.components.backup.table_checks import TableReport, table_report_probe
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
@@ -201,8 +202,7 @@ def _plan_replay(book: Book, node: str, container: str, backup: Snapshot) -> _Pl
     _, log = first_caught_up(book, {node: Member(container, BinlogPosition(False))})
     if not can_replay(backup, log):
         return None
-    client = ["docker", "exec", container, "mariadb", "--user=root"]
-    sample = sample_member(partial(host.ask, timeout_s=book.params.backup_timeout), client, log)
+    sample = sample_member(partial(host.ask, timeout_s=book.params.backup_timeout), _member_client(container), log)
     number = sample.number(log)
     coverage = _coverage_of(book, backup)
     if coverage.last < number:
@@ -223,6 +223,10 @@ def _plan_replay(book: Book, node: str, container: str, backup: Snapshot) -> _Pl
     return _PlannedReplay(plan, sample)
 
 
+def _member_client(container: str) -> list[str]:
+    return ["docker", "exec", container, "mariadb", "--user=root"]
+
+
 def _coverage_of(book: Book, backup: Snapshot) -> Coverage:
     contents = contents_of(book, required=True, days=0) or Contents()
     return coverage_of([backup], contents.segments, backup.owner)[0]
@@ -232,12 +236,16 @@ def _replay_check(node: str, reached: ReplayPosition) -> Check:
     return Check(node, "replayed up to", wanted="the end of the archive", seen=str(reached), ok=True)
 
 
+def _differing_from(book: Book, host: Host, sample: Sample) -> list[str]:
+    timeout_s = book.params.backup_timeout
+    client = ["docker", "exec", _SERVER_CONTAINER, "mariadb", *LOGIN]
+    return sample.differing(host.ask(sample_probe(client, sample.seed, timeout_s), timeout_s=timeout_s))
+
+
 def _compare_with_sample(book: Book, host: Host, sample: Sample) -> Check:
     name = "table checksums, compared with the member"
     expected = "the same for every table"
-    timeout_s = book.params.backup_timeout
-    client = ["docker", "exec", _SERVER_CONTAINER, "mariadb", *LOGIN]
-    different = sample.differing(host.ask(restored_sample_probe(client, sample.seed, timeout_s), timeout_s=timeout_s))
+    different = _differing_from(book, host, sample)
     matching = f"{_MATCHING} {format_count(len(sample.digests), 'table')}"
     actual = f"different: {', '.join(different)}" if different else matching
     return Check(host.name, name, wanted=expected, seen=actual, ok=not different)
@@ -266,13 +274,16 @@ def _compare_with_member(
         The check, and whether any table was compared.
     """
     check = partial(Check, host.name, "table checksums, compared with the member", wanted="the same for every table")
+    timeout_s = book.params.backup_timeout
     for _ in range(2):
         if host.ask(member_position_probe(member, folder)).position != snapshot.position:
             return check(seen="not comparable, because of commits since the backup", ok=True), False
-        live = host.ask(table_report_probe(member, ["--user=root"], check=False), timeout_s=book.params.backup_timeout)
+        live = host.ask(table_report_probe(member, ["--user=root"], check=False), timeout_s=timeout_s)
+        # With MariaDB 10.11, CHECKSUM TABLE omits the stored generated columns.
+        sample = host.ask(sample_probe(_member_client(member), secrets.token_hex(8), timeout_s), timeout_s=timeout_s)
         if host.ask(member_position_probe(member, folder)).position == snapshot.position:
             matching, different = compare_checksums(restored, live)
-            if different:
+            if different := sorted({*different, *_differing_from(book, host, sample)}):
                 return check(seen=f"different: {', '.join(different)}", ok=False), True
             return check(seen=f"{_MATCHING} {format_count(matching, 'table')}", ok=True), matching > 0
     return check(seen="not comparable, because of commits during the test", ok=True), False
