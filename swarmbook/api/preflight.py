@@ -1,6 +1,5 @@
 """The checks before a run that need no notebook, and that parameter validation does not cover."""
 
-import re
 from collections.abc import Sequence
 
 from swarmbook.base import secrets
@@ -39,12 +38,6 @@ def preflight(params: Params, cluster: Cluster, numbers: Sequence[str]) -> None:
         initial_scripts(params.mariadb_init_scripts, look=not cluster.exists())
     if phase_of(numbers[-1]).kind is not Kind.TEARDOWN:
         cluster.refuse_missing_secrets()
-    if PhaseId.CANCEL in numbers and (files := _files_using_secrets_of(cluster)):
-        say(
-            f"warning: files in {cluster.folder} will be deleted, but are used by {', '.join(files)}. "
-            "Copy them elsewhere and update those parameters first.",
-            err=True,
-        )
     shrinks = any(phase_of(number).removes_nodes for number in numbers)
     if cluster.exists() and phase_of(numbers[-1]).kind is not Kind.TEARDOWN and not shrinks:
         cluster.refuse_removal([*params.nodes, *params.without])
@@ -82,10 +75,3 @@ def _resolve_phase_secrets(params: Params, cluster: Cluster, numbers: Sequence[s
             reference = getattr(params, name)
             if reference.startswith(("env:", "file:")):
                 cluster.secret(name, reference)
-
-
-def _files_using_secrets_of(cluster: Cluster) -> list[str]:
-    """List the parameter files that read a secret from this cluster's directory, such as the file of a standby."""
-    reference = re.compile(rf"^[^#\n]*file:\S*clusters/{re.escape(cluster.name)}/", re.MULTILINE)
-    files = sorted(file for file in (cluster.root / "params").glob("*.y*ml") if file.is_file())
-    return [f"params/{file.name}" for file in files if reference.search(file.read_text("utf-8", "replace"))]

@@ -409,6 +409,7 @@ def cancel(params: Params, **options: Any) -> None:
 
     Also deletes the cluster's disks, network, keys and secrets. Runs notebook 91 after you confirm by typing CANCEL.
     If backups remain outside the machines, their password is kept in clusters/.backup-passwords/.
+    A secret that another cluster's parameters refer to is kept in place.
 
     Your own hosts are never deleted. Remove the cluster from those hosts with `swarmbook destroy` before you run this
     command.

@@ -353,9 +353,20 @@ class Cluster:
         """Register the folder's secrets and private keys for redaction, including those created later."""
         secrets.watch_cluster_folder(self.folder)
 
-    def remove(self) -> None:
-        """Remove the folder with everything in it."""
-        shutil.rmtree(self.folder, ignore_errors=True)
+    def removable_paths(self, *, keep: Collection[Path]) -> list[Path]:
+        """List the folder's contents, except for the files in ``keep`` and the folders that lead to them."""
+        return [path for path in self.folder.rglob("*") if not any(file.is_relative_to(path) for file in keep)]
+
+    def remove(self, *, keep: Collection[Path] = ()) -> None:
+        """Remove the folder with everything in it, except for the files in ``keep``."""
+        if not keep:
+            shutil.rmtree(self.folder, ignore_errors=True)
+            return
+        for path in self.removable_paths(keep=keep):
+            if path.is_dir() and not path.is_symlink():
+                shutil.rmtree(path, ignore_errors=True)
+            else:
+                path.unlink(missing_ok=True)
 
     # -- lock --------------------------------------------------------------------------------------------------
 

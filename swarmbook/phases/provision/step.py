@@ -34,6 +34,7 @@ from swarmbook.model.node import Node
 from swarmbook.model.transcript import folded
 from swarmbook.params import Params
 from swarmbook.phases.provision.kept_password import passwords_to_keep
+from swarmbook.phases.provision.shared_files import shared_files
 from swarmbook.providers import costs_money, provider_for
 from swarmbook.providers.base import Found, NetworkPlanner, Provider
 from swarmbook.providers.generic.keys import key_checks
@@ -386,16 +387,17 @@ def _removable_resources(book: Book) -> tuple[str, ...]:
 
 
 def _describe_folder(book: Book) -> list[str]:
-    """Describe the cluster's folder, unless it holds only this command's lock.
+    """Describe the cluster's folder, unless it holds only this command's lock and files that other clusters use.
 
     Even a run that stopped after creating the SSH key leaves a folder.
     """
     folder = book.cluster.folder
-    kept = {path.name for path in folder.iterdir()} - {"lock", "lock.json"} if folder.is_dir() else set()
-    if not kept:
+    shared = shared_files(book.cluster)
+    if set(book.cluster.removable_paths(keep=shared)) <= {folder / "lock", folder / "lock.json"}:
         return []
     thing = f"folder {folder} with the cluster's keys, certificates and secrets"
     notes = "".join(f" ({password})" for password in passwords_to_keep(book.cluster, book.params))
+    notes += "".join(f" ({file.relative_to(folder)} stays, because {user} uses it)" for file, user in shared.items())
     return [thing + notes]
 
 
@@ -439,7 +441,7 @@ class CancelMachines(Step[tuple[str, ...], None]):
         provider_for(book).destroy()
         book.close()
         release_all_sources(book.cluster)
-        book.cluster.remove()
+        book.cluster.remove(keep=shared_files(book.cluster))
 
     def verify(self, wanted: None, seen: tuple[str, ...]) -> list[Check]:
         return [equal("cluster", "remaining cluster resources", "nothing", ", ".join(seen) or "nothing")]

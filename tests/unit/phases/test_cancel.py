@@ -73,6 +73,34 @@ def test_a_lab_with_backups_only_on_its_nodes_leaves_nothing(cluster):
     assert [path.name for path in (cluster.root / "clusters").iterdir()] == [".gitignore"]
 
 
+@pytest.mark.parametrize("folder", ["clusters/lab", "./clusters/lab", "{root}/clusters/lab"])
+def test_a_secret_stays_until_no_other_cluster_uses_it(cluster, folder):
+    password = cluster.secret("galera-password").reveal()
+    cluster.secret("unused-password")
+    cluster.save_nodes([], "lab")
+    standby = Cluster("far")
+    standby.save_nodes([], "lab")
+    reference = f"file:{folder.format(root=cluster.root)}/secrets/galera-password"
+    write_private(cluster.root / "params/far.yaml", f"cluster: far\nmariadb_password: {reference}\n")
+    write_private(cluster.root / "params/broken.yaml", "cluster: [")
+    listed = cancel()
+    file = cluster.folder / "secrets/galera-password"
+    assert sorted(cluster.folder.rglob("*")) == [file.parent, file] and file.read_text().strip() == password
+    assert "secrets/galera-password" in listed and "params/far.yaml" in listed
+    assert cancel() == ""
+    standby.remove()
+    cancel()
+    assert not cluster.folder.exists()
+
+
+def test_a_secret_that_only_the_cancelled_cluster_uses_is_deleted(cluster):
+    cluster.secret("galera-password")
+    cluster.save_nodes([], "lab")
+    write_private(cluster.root / "params/lab.yaml", "mariadb_password: file:clusters/lab/secrets/galera-password\n")
+    cancel()
+    assert not cluster.folder.exists()
+
+
 def test_make_destroy_refuses_a_cluster_that_is_not_a_lab(cluster):
     file = cluster.root / "params.yaml"
     file.write_text("cluster: lab\n")

@@ -1,4 +1,4 @@
-"""A lost key, CA or secret is reported rather than replaced, and `cancel` warns about secrets that others use."""
+"""A lost key, CA or secret is reported rather than replaced."""
 
 import shutil
 from datetime import timedelta
@@ -48,15 +48,3 @@ def test_no_new_ssh_key_is_generated_for_existing_nodes(cluster: Cluster) -> Non
     with raises(Code.KEY_GONE, str(cluster.key_file)):
         provision.key(Book("01", PARAMS, cluster=cluster))
     assert not cluster.key_file.exists()
-
-
-def test_cancel_lists_other_parameter_files_that_use_the_clusters_secrets(
-    cluster: Cluster, capsys: pytest.CaptureFixture[str]
-) -> None:
-    folder = cluster.root / "params"
-    folder.mkdir(exist_ok=True)
-    (folder / "far.yaml").write_text("mariadb_password: file:clusters/lab/secrets/galera-password\n")
-    (folder / "other.yaml").write_text("mariadb_password: file:clusters/lab2/secrets/a  # file:clusters/lab/a\n")
-    preflight(PARAMS, cluster, ["91"])
-    warning = capsys.readouterr().err
-    assert "params/far.yaml" in warning and "other.yaml" not in warning
