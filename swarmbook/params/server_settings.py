@@ -4,6 +4,8 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from swarmbook.base.sql_text import account_passwords
+
 _ON_PATTERN = "|on|true|1"
 #: Managed settings that the operator may still set, but only to certain values. Each entry has a regular expression for
 #: the allowed values, and a description of those values.
@@ -66,6 +68,11 @@ _MANAGED_SETTINGS = (
         "the archive and standbys depend on it; use the parameter mariadb_binlog_days or mariadb_binlog_max_mb",
     ),
 )
+#: The options that take a secret. The server also accepts an unambiguous beginning of a name, such as ``report_pass``.
+_SECRET_OPTION = re.compile(r"_(pass(w|wo|wor|word|wd|phrase)?|secret|token|filekey|(secret|access|api)_key)$")
+#: A switch, or the place from which the server reads a secret.
+_NOT_A_SECRET = re.compile(r"|on|off|true|false|0|1|force(_plus_permanent)?|(file|env):.*", re.IGNORECASE)
+_URL_PASSWORD = re.compile(r"://[^\s/:@]*:[^\s/]+@")
 
 
 def canonical_name(name: str) -> str:
@@ -100,12 +107,20 @@ def refused_settings(names: Iterable[str]) -> list[str]:
             reason = (
                 "" if re.fullmatch(pattern, value.strip("\"'").lower()) else f"{reason}; it accepts only {accepted}"
             )
+        if _holds_secret(plain, value.strip("\"'")):
+            reason = "its value is a secret, which run records and command lines would show"
         if plain in seen:
             reason = "it is given twice"
         seen.add(plain)
         if reason:
             problems.append(f"{name}: {reason}")
     return problems
+
+
+def _holds_secret(name: str, value: str) -> bool:
+    if _URL_PASSWORD.search(value) or account_passwords(value):
+        return True
+    return bool(_SECRET_OPTION.search(name)) and not _NOT_A_SECRET.fullmatch(value)
 
 
 def to_setting_entries(given: Any) -> Any:

@@ -131,3 +131,38 @@ def test_include_directives_are_refused(tmp_path: Path, line: str) -> None:
 def test_a_missing_option_file_is_reported(tmp_path: Path) -> None:
     with raises(Code.FILE_FAILED, "nowhere.cnf"):
         settings_of(Params(**BARE, mariadb_settings=[f"file:{tmp_path}/nowhere.cnf"]))
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "report_password=Tulip-4711",
+        "loose-report-pass = 'Tulip-4711'",
+        "s3_secret_key=Tulip-4711",
+        "s3_access_key=Tulip-4711",
+        "hashicorp-key-management-token=Tulip-4711",
+        "file_key_management_filekey=Tulip-4711",
+        "ssl_passphrase=pass:Tulip-4711",
+        "feedback_url=https://ann:Tulip-4711@example.com/post",
+        "init_slave=SET PASSWORD FOR ann = PASSWORD('Tulip-4711')",
+    ],
+)
+def test_a_setting_with_a_secret_is_refused_without_showing_it(setting: str) -> None:
+    (refused,) = refused_settings([setting])
+    assert "secret" in refused and "Tulip" not in refused
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "disconnect_on_expired_password=ON",
+        "disconnect_on_expired_password",
+        "default_password_lifetime=90",
+        "max_password_errors=10",
+        "innodb_ft_min_token_size=2",
+        "max_seeks_for_key=1000",
+        "file_key_management_filekey=FILE:/run/secrets/key",
+    ],
+)
+def test_a_setting_that_only_mentions_a_secret_is_allowed(setting: str) -> None:
+    assert refused_settings([setting]) == []
