@@ -31,6 +31,7 @@ from swarmbook.model.notebooks import RUN_VARIABLE, UserNotebook, reference
 from swarmbook.model.phases import PHASES
 from swarmbook.model.registry import phase_of
 from swarmbook.model.rundir import RunFolder, approvers_files, home
+from swarmbook.model.source_passwords import register_passwords
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params, changed_in, load_params, params_from_namespace, phase_params
 from swarmbook.params.misspellings import injected_names, misspelt_injections
@@ -112,6 +113,9 @@ def open_book(phase: str | os.PathLike[str] | Params, namespace: MutableMapping[
         own = _user_notebook(phase, path, injected if headless else None)
         file = _parameter_file(namespace) if interactive or (_is_nbval() and not headless) else None
         cells = namespace.get("In", ())
+        register_passwords([*cells, *(own.sources() if own else ())])
+        if "get_ipython" in namespace:
+            namespace["get_ipython"]().events.register("pre_run_cell", _register_cell_passwords)
         if not interactive and not headless:
             raise_for_mistakes(misspelt_injections(cells, own), "the parameters given to papermill")
         saved = None
@@ -169,6 +173,10 @@ def _running_notebook_path(namespace: Mapping[str, Any]) -> Path | None:
             if any(Path(word).name == "papermill" for word in words[:3]):
                 names = [word for word in words if word.endswith(".ipynb")][:1]
     return next((Path(name).absolute() for name in names if name and Path(name).is_file()), None)
+
+
+def _register_cell_passwords(info: Any) -> None:
+    register_passwords([info.raw_cell])
 
 
 def _user_notebook(phase: str, path: Path | None, injected: Mapping[str, Any] | None) -> UserNotebook | None:

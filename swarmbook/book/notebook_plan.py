@@ -16,6 +16,7 @@ from swarmbook.book.planning import PlannedBook
 from swarmbook.model.notebooks import RUN_VARIABLE, Cell, UserNotebook, code_excerpt
 from swarmbook.model.plan import PlannedStep, Review
 from swarmbook.model.project_files import private_files
+from swarmbook.model.source_passwords import recorded_source
 from swarmbook.params import Params
 from swarmbook.params.launch import LaunchOptions
 from swarmbook.params.notebook_secrets import register_notebook_secrets
@@ -47,7 +48,7 @@ def build_review(notebook: UserNotebook, stored: Mapping[str, Any], cluster: Clu
     for title, code in parts:
         source.append(f"{title}:")
         # Indent the code, so that a line of code cannot imitate a heading in the review.
-        source += [f"    {line}" for line in mask(code).splitlines()]
+        source += [f"    {line}" for line in recorded_source(code).splitlines()]
     return Review({name: mask(value) for name, value in values.items()}, notebook.unknown_cells, source)
 
 

@@ -208,7 +208,7 @@ class UserNotebook:
                 opened = opened or "open_book(" in ast.unparse(statement)
             opened = opened or "open_book(" in cell.source
         # Imported modules are searched too, because a module may call open_book for the notebook.
-        self.is_plain = not _opens_book(self._sources())
+        self.is_plain = not _opens_book(self.sources())
         self.parameters = dict(self._plain_parameters() if self.is_plain else self._runbook_parameters())
 
     def usage_error(
@@ -220,9 +220,10 @@ class UserNotebook:
 
     def mentions(self, pattern: str) -> bool:
         """Tell whether the code of the notebook or its modules matches a regular expression."""
-        return any(re.search(pattern, source) for source in self._sources())
+        return any(re.search(pattern, source) for source in self.sources())
 
-    def _sources(self) -> list[str]:
+    def sources(self) -> list[str]:
+        """Return the code of each cell and module."""
         return [*(cell.source for cell in self.cells), *(path.read_text("utf-8", "replace") for path in self.modules)]
 
     def digest(self) -> str:

@@ -1,10 +1,12 @@
 """Find the literal passwords in a cell's source."""
 
 import ast
+import functools
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from urllib.parse import unquote
 
-from swarmbook.base.secrets import MASK, mask
+from swarmbook.base.secrets import MASK, mask, register
 from swarmbook.base.sql_text import account_passwords, mask_account_passwords, password_placeholders
 from swarmbook.model.python_source import parse_python
 
@@ -34,13 +36,30 @@ def suggests_secret(name: str) -> bool:
     return bool(_SECRET_NAME.search(name))
 
 
-def contains_password(source: str) -> bool:
-    """Tell whether code seems to contain a password that is not a known secret, which a record would mask."""
-    values = [*account_passwords(source), *_URL_PASSWORD.findall(source)]
+@functools.lru_cache(maxsize=1024)  # a run saves its notebook twice for each cell
+def _literal_passwords(source: str) -> tuple[str, ...]:
+    in_urls = _URL_PASSWORD.findall(source)
+    values = [*account_passwords(source), *in_urls, *map(unquote, in_urls)]
     values += [match["value"] for match in _assigned_secrets(source)]
     literals = [value for value in values if not _NOT_A_LITERAL.search(value)]
-    literals += _bound_passwords(source).values()
-    return any(mask(literal) != MASK for literal in literals)
+    return (*literals, *_bound_passwords(source).values())
+
+
+def contains_password(source: str) -> bool:
+    """Tell whether code seems to contain a password that is not a known secret, which a record would mask."""
+    return any(mask(literal) != MASK for literal in _literal_passwords(source))
+
+
+def register_passwords(sources: Iterable[str]) -> None:
+    """Mask the literal passwords of this code everywhere, because outputs, tracebacks and commands can repeat them."""
+    for source in sources:
+        for literal in _literal_passwords(source):
+            register(literal)
+
+
+def recorded_source(source: str) -> str:
+    """Mask code for a record, including the passwords that are too short to be registered."""
+    return mask_source(source) if contains_password(source) else mask(source)
 
 
 def mask_source(source: str) -> str:

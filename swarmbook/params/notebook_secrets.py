@@ -10,7 +10,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError
 from swarmbook.base.secrets import MASK, can_mask, register, register_references
 from swarmbook.model.notebooks import UserNotebook
-from swarmbook.model.source_passwords import contains_password, suggests_secret
+from swarmbook.model.source_passwords import contains_password, register_passwords, suggests_secret
 from swarmbook.params.launch import OPTION_KEY_PREFIX
 from swarmbook.params.schema import Params
 from swarmbook.params.user_notebooks import NOTEBOOK_KEY_PREFIX
@@ -26,10 +26,10 @@ _NUMERIC_SECRET_NAME = re.compile(r"(password|passwd|passphrase|secret|token|key
 
 
 def source_warning(source: str) -> str:
-    """Return a warning if a cell's source seems to contain a password, which a record would keep."""
+    """Return a warning if a cell's source seems to contain a password that is too short to be masked in outputs."""
     if not contains_password(source):
         return ""
-    return "the cell's source seems to contain a password, which the record keeps; change the password, and pass it as a secret"
+    return "the cell's source seems to contain a password that the record may show; change the password, and pass it as a secret"
 
 
 def secret_warnings(notebook: UserNotebook, values: Mapping[str, Any]) -> list[str]:
@@ -138,12 +138,13 @@ def _reference_advice(name: str) -> str:
 
 
 def register_notebook_secrets(notebook: UserNotebook | None, stored: Mapping[str, Any], root: Path) -> None:
-    """Mask the secrets in a run's parameters, and those to which the parameters and a notebook's defaults refer.
+    """Mask the secrets in a run's parameters and a notebook's code, and those to which parameters and defaults refer.
 
     For a plain notebook, ``file:`` often names a table, whose first line must stay readable in the output.
     A file's mode tells nothing, because Docker and Kubernetes mount secrets readable by all users.
     """
     register_literal_secrets(stored)
+    register_passwords(notebook.sources() if notebook else ())
     defaults = {name: declared.default for name, declared in notebook.parameters.items()} if notebook else {}
     if notebook is None or not notebook.is_plain:
         register_references([stored, defaults], root)

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from swarmbook.base.files import write_atomic
-from swarmbook.base.secrets import mask
 from swarmbook.model.file_digests import content_digest
 from swarmbook.model.project_files import private_files, project_folders
 from swarmbook.model.results import NotebookJob
+from swarmbook.model.source_passwords import recorded_source
 from swarmbook.record import kernel_probe
 from swarmbook.record.environment import kernel_sbom
 
@@ -79,7 +79,7 @@ class KernelReport:
         if not bases or path in private or b"\0" in content:
             return {**entry, "name": str(path)}
         name = path.relative_to(bases[0])
-        masked = mask(content.decode("utf-8", "replace")).encode()
+        masked = recorded_source(content.decode("utf-8", "replace")).encode()
         copies = self._folder / "modules"
         if (copies / name).exists() and (copies / name).read_bytes() != masked:
             name = sha256[:12] / name

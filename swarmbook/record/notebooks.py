@@ -18,6 +18,7 @@ from swarmbook.model import states
 from swarmbook.model.notebooks import UserNotebook, added_cells, code_excerpt
 from swarmbook.model.registry import CUSTOM_CELL_TITLE
 from swarmbook.model.results import LEFT_OUT_PREFIX, SentRequest, StepRecord
+from swarmbook.model.source_passwords import mask_source
 from swarmbook.model.step_output import check_warning, output_warning, read_outputs, uncalled_warning
 from swarmbook.params.notebook_secrets import source_warning
 from swarmbook.params.overwritten import overwritten_warning
@@ -30,6 +31,8 @@ _ADDED_KEY = "swarmbook_added"
 _POSITION_KEY = "swarmbook_cell"
 #: The cell metadata key that stores the warning about an exception inside a widget.
 _WIDGET_ERROR_KEY = "swarmbook_widget_error"
+#: The cell metadata key that stores the warning about a password that the saved source no longer shows.
+_SOURCE_WARNING_KEY = "swarmbook_source_warning"
 
 
 def read_notebook(path: Path) -> Any:
@@ -78,9 +81,18 @@ def recorded_step(cell: Any, number: str, chapter: str, title: str) -> StepRecor
     if isinstance(caveats := cell.metadata.get(_CAVEATS_KEY), Mapping) and step.status not in states.NOT_STARTED_STATES:
         step = step.with_caveats({"warning": step.warning or output_warning(cell.get("outputs", [])), **caveats})
     if step.status not in states.NOT_STARTED_STATES:
-        warnings = (step.warning, cell.metadata.get(_WIDGET_ERROR_KEY), source_warning(cell.source))
+        password_warning = cell.metadata.get(_SOURCE_WARNING_KEY) or source_warning(cell.source)
+        warnings = (step.warning, cell.metadata.get(_WIDGET_ERROR_KEY), password_warning)
         step = replace(step, warning="; ".join(filter(None, warnings)))
     return replace(step, cell=int(cell.metadata.get(_POSITION_KEY, 0))).with_counts(shown.counts)
+
+
+def with_masked_source(cell: Any) -> Any:
+    """Return a cell without the passwords that are too short to be registered. The original cell is unchanged."""
+    if cell["cell_type"] != "code" or not (warning := source_warning(cell["source"])):
+        return cell
+    metadata = {**cell["metadata"], _SOURCE_WARNING_KEY: warning}
+    return {**cell, "source": mask_source(cell["source"]), "metadata": metadata}
 
 
 def fold_parameters(cells: Iterable[Any]) -> None:

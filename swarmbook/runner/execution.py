@@ -23,8 +23,9 @@ from swarmbook.base.json_numbers import replace_non_finite
 from swarmbook.base.secrets import StreamMask, mask, mask_data, may_contain_secret
 from swarmbook.base.text import shell_quoted
 from swarmbook.model.notebooks import code_excerpt
+from swarmbook.model.source_passwords import register_passwords
 from swarmbook.model.states import COMPLETED, FAILED, INTERRUPTED, KERNEL_DIED, NOT_RUN, PENDING, RUNNING, TIMEOUT
-from swarmbook.record.notebooks import cell_number, mark_left_out, mark_widget_error
+from swarmbook.record.notebooks import cell_number, mark_left_out, mark_widget_error, with_masked_source
 from swarmbook.runner.kernels import Kernel, KernelPool, log
 from swarmbook.runner.stop import StopSignals
 from swarmbook.runner.watchdog import Watchdog, poll_periodically
@@ -67,6 +68,7 @@ def save_notebook(nb: Any, path: Path, *, compact: bool = False) -> None:
     # Mask the whole notebook again, to cover sources, parameters and outputs that bypassed the message filter. Keys are
     # not masked, because they define the notebook's structure. nbformat.write is not used, because it would
     # validate the schema on every save.
+    nb = {**nb, "cells": [with_masked_source(cell) for cell in nb["cells"]]}
     masked = mask_data(nb, keys=False) if may_contain_secret(nb, keys=False) else nb
     masked = {**masked, "metadata": replace_non_finite(masked["metadata"])}
     text = (json.dumps(masked) if compact else str(nbformat.v4.writes_json(nbformat.from_dict(masked)))) + "\n"
@@ -158,6 +160,7 @@ class Execution:
         cell_timeout: float | None,
         grace: float,
     ) -> None:
+        register_passwords(cell.source for cell in nb.cells if cell.cell_type == "code")
         self.nb = nb
         self.path = path
         self.pool = pool

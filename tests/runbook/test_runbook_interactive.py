@@ -139,3 +139,16 @@ def test_plain_papermill_does_not_record_inspection_cells_as_steps(root: Path) -
     (run,) = (root / "runs" / "lab").glob("2*")
     (chapter,) = json.loads((run / "summary.json").read_text())["chapters"]
     assert [step["title"] for step in chapter["steps"]] == [step.title for step in PHASES[NUMBER].steps]
+
+
+@pytest.mark.slow
+@pytest.mark.needs("ssh-keygen")
+def test_a_password_in_an_interactive_cell_is_masked_in_the_record(root: Path, run_cell: Callable[[str], str]) -> None:
+    cells = [cell.source for cell in nbformat.read(root / "notebooks" / NOTEBOOK, 4).cells if cell.cell_type == "code"]
+    for source in ("token = 'Rose-7730'", *cells[:2], "password = 'Tulip-8841'\nprint(password, token)"):
+        assert run_cell(source) == "ok"
+    assert run_cell("assert password[::-1] == '1488-piluT'") == "ok"
+    (run,) = (root / "runs" / "lab").glob("2*")
+    recorded = b"".join(path.read_bytes() for path in run.rglob("*") if path.is_file())
+    assert b"print(password, token)" in recorded
+    assert b"Tulip-8841" not in recorded and b"Rose-7730" not in recorded

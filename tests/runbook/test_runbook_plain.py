@@ -208,9 +208,9 @@ def test_a_failed_script_fails_its_own_cell():
     assert json.loads((run / "summary.json").read_text())["chapters"][0]["error"]["evalue"].endswith("Cell 3")
 
 
-def test_a_widgets_error_and_a_password_in_the_source_get_warnings():
+def test_a_widgets_error_and_a_short_password_in_the_source_get_warnings():
     pytest.importorskip("ipywidgets")
-    write("n = 1", "import ipywidgets\nipywidgets.interact(lambda n: n / 0, n=3)", "password = 'tulip-4711'", "n")
+    write("n = 1", "import ipywidgets\nipywidgets.interact(lambda n: n / 0, n=3)", "url = 'mysql://ann:tulip@db'", "n")
     cli("run job.ipynb")
     (run,) = verified_runs()
     widget, password, other = (step.get("warning", "") for step in steps_of(run)[-3:])
@@ -254,6 +254,25 @@ def test_a_recognized_secret_reaches_the_notebook_but_not_the_record():
     ):
         assert "--secret db_password=" in cli(command, 2)[1]
     assert verified_runs() == [run] and not Path("plan.json").exists()
+
+
+def test_a_password_in_the_source_reaches_the_notebook_but_not_the_record():
+    Path("helper.py").write_text("API_TOKEN = 'Daisy-5512'")
+    write(
+        "db_password = 'Tulip-8841'",
+        "import helper\nurl = 'mysql://app:Rose%2F7730@db'\nsql = \"CREATE USER ann IDENTIFIED BY 'ir#is'\"",
+        "Path('seen').write_text(db_password + url + sql)\nprint(db_password, url, helper.API_TOKEN)",
+        "dict(password='Poppy-3306')[db_password]",
+    )
+    cli("plan job.ipynb --out plan.json")
+    digest = hashlib.sha256(Path("plan.json").read_bytes()).hexdigest()
+    cli(f"run --plan plan.json --approve sha256:{digest}", 3)
+    assert Path("seen").read_text() == "Tulip-8841mysql://app:Rose%2F7730@dbCREATE USER ann IDENTIFIED BY 'ir#is'"
+    (run,) = verified_runs()
+    passwords = ("Tulip-8841", "Rose%2F7730", "ir#is", "Poppy-3306", "Daisy-5512")
+    texts = {path.name: path.read_text() for path in run.rglob("*") if path.is_file()}
+    assert [(name, password) for name, text in texts.items() for password in passwords if password in text] == []
+    assert "mysql://app:********@db" in texts["job.ipynb"] and "API_TOKEN" in texts["helper.py"]
 
 
 def test_a_batch_does_not_collect_zombie_processes():
