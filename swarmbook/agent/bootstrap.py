@@ -11,7 +11,7 @@ from pathlib import Path
 
 from swarmbook.agent import datadir, time_zones
 from swarmbook.agent.datadir import INITIAL_MEMBERS_FILE
-from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, RUNNING_SCRIPT_FILE, SOCKET, VISIBLE_IN_DNS
+from swarmbook.agent.paths import CONFIG, DATA, ROOT, RUN, RUNNING_SCRIPT_FILE, SCRIPT_ERRORS, SOCKET, VISIBLE_IN_DNS
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, log, show_errors
 from swarmbook.agent.settings import Settings
 
@@ -141,9 +141,11 @@ def _run_script(processes: Processes, name: str, client: list[str]) -> None:
     code = processes.wait(last) or processes.wait(reader)
     RUNNING_SCRIPT_FILE.unlink()
     if code:
-        show_errors(output, f"{name}: ")
+        errors = os.open(ROOT / SCRIPT_ERRORS, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+        show_errors(output, f"{name}: ", errors)
+        os.close(errors)
         raise StartFailed(
-            f"init.d/{name} ended with exit code {code}; its last lines are above. Fix the script and run notebook 07 again, "
+            f"init.d/{name} ended with exit code {code}; its last lines are in {SCRIPT_ERRORS}. Fix the script and run notebook 07 again, "
             "which moves the incomplete datadir aside"
         )
 

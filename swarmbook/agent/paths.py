@@ -39,6 +39,9 @@ STARTING_MARKER = RUN / "starting"
 VISIBLE_IN_DNS = RUN / "recovering"
 #: Created by the health check when it first finds the member Synced.
 READY_MARKER = RUN / "ready"
+#: The errors of a failed init script, relative to ROOT. They can contain the scripts' secrets, which only the control
+#: host can mask, so they are stored and deleted with the scripts. ``logs.sh`` reads this file.
+SCRIPT_ERRORS = "init.d/.errors"
 #: Describes the running init script: the PID of the process that reads it, its size and its name.
 RUNNING_SCRIPT_FILE = RUN / "script"
 SOCKET = Path("/run/mysqld/mysqld.sock")

@@ -45,11 +45,11 @@ def log(text: str) -> None:
     os.write(2, f"{time.strftime('%FT%TZ', time.gmtime())} galera: {text}\n".encode(errors="replace"))
 
 
-def show_errors(file: Path, prefix: str = "") -> None:
-    """Copy the first errors and the last lines of a program's output to the container's log."""
+def show_errors(file: Path, prefix: str = "", descriptor: int = 2) -> None:
+    """Copy the first errors and the last lines of a program's output, by default to the container's log."""
     lines = mask_logged_statements(file.read_text("utf-8", "replace")).splitlines()
     for line in dict.fromkeys([*[line for line in lines if "ERROR" in line][:10], *lines[-15:]]):
-        os.write(2, f"{prefix}{line}\n".encode(errors="replace"))
+        os.write(descriptor, f"{prefix}{line}\n".encode(errors="replace"))
 
 
 @contextlib.contextmanager

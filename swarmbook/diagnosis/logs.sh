@@ -77,5 +77,6 @@ for folder in "$DATA" /var/lib/docker/volumes/*/_data; do
     export folder
     section "galera: data in $folder" 'ls -la "$folder" "$folder/data"; cat "$folder/data/grastate.dat"'
     if [ -e "$folder/failed-start.log" ]; then section "galera: failed bootstrap, $folder" "tail -n $TAIL \"\$folder/failed-start.log\""; fi
+    if [ -e "$folder/init.d/.errors" ]; then section "galera: failed init script, $folder" 'cat "$folder/init.d/.errors"'; fi
 done
 exit 0

@@ -1,9 +1,7 @@
 """Secrets must not appear in any record, log or process list, even when a failing init script prints them.
 
-The search excludes the places where the operator put the secrets:
-
-- the environment variables and files that the parameters refer to, and the init script itself
-- on the node, the log of the container that ran the script, and its copy next to the aborted data
+The search excludes the places where the operator put the secrets: the environment variables and files that the
+parameters refer to, and the init script itself.
 """
 
 import base64
@@ -72,13 +70,13 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     return lab
 
 
-def node_outputs(lab: Lab, but: str) -> dict[str, bytes]:
-    """Return the node's Docker metadata, container logs, processes and journal. Skip the containers in ``but``."""
+def node_outputs(lab: Lab) -> dict[str, bytes]:
+    """Return the node's Docker metadata, container logs, processes and journal."""
     machine = lab.machine(NODE)
     scripts = {
         "docker inspect": "docker inspect $(docker ps -aq) $(docker service ls -q) $(docker network ls -q) $(docker volume ls -q) $(docker image ls -q)",
         "swarm objects": "docker node inspect self; for k in secret config; do docker $k inspect $(docker $k ls -q); done",
-        "container logs": f"for c in $(docker ps -aq --no-trunc); do case ' {but} ' in *\" $c \"*) ;; *) docker logs $c 2>&1 ;; esac; done",
+        "container logs": "for c in $(docker ps -aq); do docker logs $c 2>&1; done",
         "journal": "journalctl --no-pager -o export | cat; ls -R /root; cat /root/.*history 2>/dev/null; true",
         "ps": "ps -efww",
         "processes": "cat /proc/[0-9]*/environ /proc/[0-9]*/cmdline 2>/dev/null; true",
@@ -96,7 +94,7 @@ def without_references(process: bytes) -> bytes:
     return process
 
 
-def all_outputs(lab: Lab, results: Mapping[str, Done], watched: Watch, but: str) -> dict[str, bytes]:
+def all_outputs(lab: Lab, results: Mapping[str, Done], watched: Watch) -> dict[str, bytes]:
     places = {f"terminal: {name}": done.output.encode() for name, done in results.items()}
     for folder in ("runs", "logs"):
         places |= {f"{folder}/{name}": content for name, content in files_below(lab.home / folder).items()}
@@ -104,7 +102,7 @@ def all_outputs(lab: Lab, results: Mapping[str, Done], watched: Watch, but: str)
         f"cluster/{path.name}": path.read_bytes()
         for path in [lab.folder / "cluster.json", *lab.folder.glob("stacks/*")]
     }
-    places |= {f"{NODE}: {name}": content for name, content in node_outputs(lab, but).items()}
+    places |= {f"{NODE}: {name}": content for name, content in node_outputs(lab).items()}
     for process in watched.seen:
         start = without_references(process)[:60].replace(b"\0", b" ").decode(errors="replace")
         places[f"a process during the run, {start!r} {hash(process)}"] = without_references(process)
@@ -126,9 +124,6 @@ def test_secrets_appear_in_no_output_unless_masking_is_turned_off(lab: Lab, watc
             "swarmbook explain founding-failed",
         )
         failed = lab.runs[-1]
-        leaking_containers = " ".join(
-            machine.sh("docker ps -aq --no-trunc --filter label=com.docker.swarm.service.name=galera_c1").split()
-        )
         results["logs"] = lab.swarmbook("logs", lab.file(), "--json", env=ENV).expect(0)
         write_init_script(lab, 0)
         results["fixed"] = lab.book("run", env=ENV).expect(0, "swarmbook env ")
@@ -147,14 +142,13 @@ def test_secrets_appear_in_no_output_unless_masking_is_turned_off(lab: Lab, watc
     ):
         text = path.read_text()
         assert "10-talks.sh" in text and "********" in text, path
-    assert APP in machine.sh("cat /var/lib/docker/volumes/galera-data/_data/aborted-*/failed-start.log"), (
-        "the script did not print the password"
-    )
+    saved_log = machine.sh("cat /var/lib/docker/volumes/galera-data/_data/aborted-*/failed-start.log")
+    assert "10-talks.sh" in saved_log and not search(CANARIES, {"failed-start.log": saved_log.encode()})
     inside = "docker exec $(docker ps -q --filter label=com.docker.swarm.service.name=galera_c1)"
     assert APP_HASH in machine.sh(f"{inside} mariadb -N -e 'SELECT Priv FROM mysql.global_priv'")
     assert "password" not in machine.sh(f"{inside} ls /run/secrets"), "a member must not have the password"
 
-    places = all_outputs(lab, results, watched, leaking_containers)
+    places = all_outputs(lab, results, watched)
     assert {f"logs/{lab.name}/{Path(results['logs'].json['folder']).name}/{NODE}.txt"} <= places.keys()
     assert min(len(content) for place, content in places.items() if place.startswith(f"{NODE}: ")) > 1000
     found = search((*CANARIES, APP_HASH), places)

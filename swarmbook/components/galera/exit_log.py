@@ -3,6 +3,7 @@
 import contextlib
 
 from swarmbook.agent.log_masking import mask_logged_statements
+from swarmbook.agent.paths import SCRIPT_ERRORS
 from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.secrets import mask
 from swarmbook.book.book import Book
@@ -43,12 +44,15 @@ for c in $ended; do
     said=$(docker logs --tail 200 "$c" 2>&1 | grep -E @{lines} | tail -n 12)
     case $said in *@{refuses}*) ;; *) break ;; esac
 done
+case $said in *@{script_errors}*) tail -n 25 @{errors_file} 2>/dev/null ;; esac
 printf '%s\\n' "$said"
 """,
         ended=docker_ps_command(service, "status=exited"),
         all=docker_ps_command(service),
         lines=r"ERROR|galera:|\.sql|\.sh",
         refuses=_UNFINISHED_BOOTSTRAP,
+        script_errors=SCRIPT_ERRORS,
+        errors_file=f"{data_folder(book.params)}/{SCRIPT_ERRORS}",
     )
     output = mask_logged_statements(mask(book.fleet[name].run(script, check=False).stdout.strip()))
     return output[-MAX_LOG_CHARS:] or "nothing in its log"
