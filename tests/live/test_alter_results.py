@@ -264,7 +264,7 @@ def test_the_next_run_finishes_an_interrupted_index(cluster):
     assert planned(cluster, "CREATE INDEX new ON t (n)") == []
 
 
-def test_a_file_runs_again_after_an_import_or_a_restore_has_replaced_its_table(cluster):
+def test_a_row_change_needs_again_after_an_import_or_a_restore_has_replaced_its_table(cluster):
     script = "ALTER TABLE t ADD cents INT; UPDATE t SET cents = n * 100;"
     sql(cluster, SMALL)
     cluster.book("backup").expect(0)
@@ -272,11 +272,13 @@ def test_a_file_runs_again_after_an_import_or_a_restore_has_replaced_its_table(c
     dump = cluster.home / "fresh.sql"
     dump.write_text(f"DROP TABLE IF EXISTS t; {SMALL}, (3, 3);")
     cluster.book("migrate", "--dump", str(dump), "--database", "app", "--yes").expect(0)
-    alter_file(cluster, "cents.sql", script).expect(0)
+    alter_file(cluster, "cents.sql", script, "--yes").refused(2, "--again")
+    alter_file(cluster, "cents.sql", script, "--again", "--yes").expect(0)
     assert everywhere(cluster, "SELECT SUM(cents) FROM t") == "600"
     sql(cluster, "DROP DATABASE app")
     cluster.book("restore", "--only", "app", "--into", "app").expect(0)
-    alter_file(cluster, "cents.sql", script).expect(0)
+    alter_file(cluster, "cents.sql", script, "--yes").refused(2, "--again")
+    alter_file(cluster, "cents.sql", script, "--again", "--yes").expect(0)
     assert everywhere(cluster, "SELECT SUM(cents) FROM t") == "300"
 
 

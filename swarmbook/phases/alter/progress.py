@@ -16,10 +16,12 @@ from swarmbook.phases.alter.index import IndexBuild
 from swarmbook.phases.alter.script import (
     ScriptStatement,
     current_fingerprint,
+    default_database,
     path_in_project,
     read_script,
     refusal_error,
     script_file,
+    script_name,
 )
 from swarmbook.phases.alter.session import continuation_error
 
@@ -33,7 +35,7 @@ class PendingWork:
         entries: The journal's entry for each applied statement, by the statement's ID.
         items: The statements to run.
         skipped: The statements that never run.
-        repeated: The IDs of the ``items`` that the journal already has, if ``alter_again`` is set.
+        repeated: The IDs of the ``items`` that may have run before, if ``alter_again`` is set.
         outdated: The IDs of the entries to delete, because the change starts from its first statement again.
         definitions: The objects that ``items`` involve, without leftovers.
         unfinished_copies: The interrupted copies, by the ID in the journal.
@@ -58,6 +60,15 @@ def _external_path(book: Book) -> str:
     return book.params.alter_file if is_external else ""
 
 
+def _may_change_rows(item: ScriptStatement) -> bool:
+    return item.statement.changes_rows or item.has_unknown_effect
+
+
+def _file_key(book: Book) -> str:
+    """Return what stays the same when a file is edited; empty for ``alter_sql``."""
+    return f"{default_database(book.params)} {script_name(book)}" if book.params.alter_file else ""
+
+
 def identity_fields(book: Book, item: ScriptStatement) -> dict[str, str]:
     """Return the fields of a journal entry by which later runs recognize similar scripts."""
     return {
@@ -66,6 +77,7 @@ def identity_fields(book: Book, item: ScriptStatement) -> dict[str, str]:
         "released_id": item.released_id,
         "content_id": item.content_id if book.params.alter_file else "",
         "previous_id": item.previous_id,
+        "rows_changed_by": _file_key(book) if _may_change_rows(item) else "",
     }
 
 
@@ -125,7 +137,11 @@ def _replaced_and_kept(
 
 
 def _is_undone(target: Target, journal: Mapping[str, Any], applied: list[ScriptStatement]) -> bool:
-    """Tell whether everything that the applied statements changed has been replaced. Refuse if only a part has."""
+    """Tell whether everything that the applied statements changed has been replaced.
+
+    Raises:
+        UsageError: Only a part has been replaced, or a statement changes rows.
+    """
     replaced: set[SchemaObject] = set()
     numbers = []
     has_remains = False
@@ -136,12 +152,12 @@ def _is_undone(target: Target, journal: Mapping[str, Any], applied: list[ScriptS
         if lost:
             replaced |= lost
             numbers.append(str(item.number))
-    if replaced and has_remains:
+    if replaced and (has_remains or any(map(_may_change_rows, applied))):
+        risk = "other effects of the change may remain" if has_remains else "the new rows may include the change"
         names = ", ".join(sorted(str(other).removesuffix(".") for other in replaced))
         raise refusal_error(
             target.book.params.alter_file or "alter_sql",
-            f"an import, a copy or a restore has replaced {names} since these statements ran: {', '.join(numbers)}; "
-            "other effects of the change may remain",
+            f"an import, a copy or a restore has replaced {names} since these statements ran: {', '.join(numbers)}; {risk}",
             "to run all statements, add --again; to run only some, put them in a new file",
         )
     return bool(replaced)
@@ -172,7 +188,7 @@ def _count_applied(
         raise refusal_error(
             target.book.params.alter_file or "alter_sql",
             f"statements 1 to {last.number} have run before, but possibly as part of another change",
-            "to run all statements, add --again; to run only the rest, remove these statements",
+            "to run all statements, add --again; to run only the rest, put it in a new file",
         )
     return count
 
@@ -194,6 +210,14 @@ def _applied_from_another_path(
         if not {item.content_id, item.released_id}.isdisjoint(keys.values() if count == len(items) else last_keys):
             return items[:count]
     return []
+
+
+def _edited_row_changes(book: Book, journal: Mapping[str, Any], items: list[ScriptStatement]) -> list[ScriptStatement]:
+    """Return a file's row changes, if another version of the file has already changed rows."""
+    key = _file_key(book)
+    own = {item.id for item in items}
+    applied = {id for id, entry in journal.items() if entry.get("done") and entry.get("rows_changed_by") == key}
+    return list(filter(_may_change_rows, items)) if key and applied - own else []
 
 
 def _needed_definitions(
@@ -224,6 +248,13 @@ def pending_work(target: Target, *, again: bool = False) -> PendingWork:
             f"a file with another path has already applied {extent}",
             "to run them a second time, add --again; to continue the earlier file, give it its earlier path",
         )
+    edited = [] if count else _edited_row_changes(target.book, journal, items)
+    if edited and not again:
+        raise refusal_error(
+            target.book.params.alter_file,
+            "another version of this file has changed rows, and this version would run from its first statement",
+            "to run all statements, add --again; to run only some, put them in a new file",
+        )
     similar = _similar_entries(target.book, journal)
     recorded = [item.id for item in items if item.id in journal or item.released_id in similar]
     definitions = _needed_definitions(target, items[:count], items[count:])
@@ -236,7 +267,7 @@ def pending_work(target: Target, *, again: bool = False) -> PendingWork:
         entries=_entries(target.book, journal, items[:count]),
         items=items[count:],
         skipped=skipped,
-        repeated=frozenset([*recorded, *(item.id for item in copied)] if again else ()),
+        repeated=frozenset([*recorded, *(item.id for item in (*copied, *edited))] if again else ()),
         outdated=frozenset(() if count else recorded),
         definitions=definitions,
         unfinished_copies=copies,

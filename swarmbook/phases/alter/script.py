@@ -172,7 +172,8 @@ def path_in_project(file: Path, project: Path) -> str:
     return ""
 
 
-def _script_name(book: Book) -> str:
+def script_name(book: Book) -> str:
+    """Return the name that identifies ``alter_file`` in the journal; empty for ``alter_sql``."""
     if not book.params.alter_file:
         return ""
     file = script_file(book)
@@ -257,7 +258,7 @@ def read_script(target: Target) -> tuple[list[ScriptStatement], Skipped]:
 def _script_statements(target: Target, skipped: Skipped) -> list[ScriptStatement]:
     params = target.book.params
     database = default_database(params)
-    digest = hashlib.sha256(f"{database} {_script_name(target.book)}".encode())
+    digest = hashlib.sha256(f"{database} {script_name(target.book)}".encode())
     released_digest = hashlib.sha256(f"{database} {Path(params.alter_file).name}".encode())
     content_digest = hashlib.sha256(f"{database} ".encode())
     transactions = Transactions()

@@ -29,12 +29,24 @@ def assert_refused(bench, script):
 
 
 @pytest.mark.parametrize("recorded", [SchemaObject("app", "t"), whole_database("app")])
-def test_a_file_runs_again_once_after_each_replacement_of_its_table(bench, recorded):
+def test_a_file_without_row_changes_runs_again_once_after_each_replacement_of_its_table(bench, recorded):
+    script = "ALTER TABLE t ADD cents INT DEFAULT 100"
     for _ in range(3):
         replace(bench, "t", recorded)
-        assert len(bench.alter(CENTS)) == 2
-        assert bench.sql("SELECT SUM(cents) FROM t") == "1100"
-        assert bench.alter(CENTS) == []
+        assert len(bench.alter(script)) == 1
+        assert bench.sql("SELECT SUM(cents) FROM t") == "200"
+        assert bench.alter(script) == []
+
+
+@pytest.mark.parametrize("recorded", [SchemaObject("app", "t"), whole_database("app")])
+def test_a_row_change_is_not_repeated_on_a_replacement_that_may_include_it(bench, recorded):
+    script = "UPDATE t SET price = price * 2"
+    replace(bench, "t")
+    bench.alter(script)
+    with bench.target() as target:
+        record_replacement(target, [recorded])
+    assert_refused(bench, script)
+    assert bench.sql("SELECT SUM(price) FROM t") == "22"
 
 
 def test_a_file_stays_applied_if_only_a_table_that_it_reads_is_replaced(bench):
@@ -73,7 +85,7 @@ def test_a_file_that_fails_after_a_replacement_continues_with_the_failed_stateme
     replace(bench, "t")
     bench.sql("INSERT INTO t VALUES (3, 0)")
     with pytest.raises(WorldError):
-        bench.alter(script)
+        bench.alter(script, again=True)
     bench.sql("DELETE FROM t WHERE id = 3")
     assert len(bench.alter(script)) == 2
     assert bench.sql("SELECT SUM(price) FROM t") == "130"
@@ -102,5 +114,9 @@ def test_an_import_undoes_a_statement_unless_it_only_adds_rows(bench, dump, tota
     bench.sql(TABLE.format("t"))
     bench.alter(script)
     bench.load(dump)
-    bench.alter(script)
+    is_replaced = not dump.startswith("INSERT")
+    if is_replaced:
+        assert_refused(bench, script)
+    bench.alter(script, again=is_replaced)
+    assert bench.alter(script) == []
     assert bench.sql("SELECT SUM(price) FROM t") == total

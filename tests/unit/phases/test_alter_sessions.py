@@ -271,6 +271,43 @@ def test_a_moved_file_runs_only_with_again(bench, path, addition):
     assert bench.sql("SELECT id FROM role") == "611"
 
 
+@pytest.mark.parametrize(
+    "edited",
+    [
+        "DROP VIEW IF EXISTS w; UPDATE role SET id = id * 10;",
+        "SET @unused = 1; DROP VIEW IF EXISTS v; UPDATE role SET id = id * 10;",
+        "DROP VIEW IF EXISTS v; UPDATE role SET id = 10 * id;",
+        "UPDATE role SET id = id * 10;",
+    ],
+)
+def test_a_file_whose_applied_statements_were_edited_runs_only_with_again(bench, edited):
+    bench.alter("DROP VIEW IF EXISTS v; UPDATE role SET id = id * 10;")
+    assert "--again" in refusal_of(bench, edited).next
+    assert bench.sql("SELECT id FROM role") == "60"
+    assert Word.DESTROY in [change.word for change in bench.alter(edited, again=True)]
+    assert len(bench.alter(f"{edited} UPDATE role SET id = id + 1;")) == 1
+    assert bench.sql("SELECT id FROM role") == "601"
+
+
+@pytest.mark.parametrize(("start", "expected"), [("", "7"), ("UPDATE role SET id = id * 10;", "61")])
+def test_a_file_continues_after_its_failed_statement_is_corrected(bench, start, expected):
+    with pytest.raises(WorldError):
+        bench.alter(f"{start} INSERT INTO role SELECT * FROM role;")
+    assert len(bench.alter(f"{start} UPDATE role SET id = id + 1;")) == 1
+    assert bench.sql("SELECT id FROM role") == expected
+
+
+def test_a_file_can_be_reused_if_no_row_change_can_be_repeated(bench):
+    for script in ("ALTER TABLE role ADD a INT", "UPDATE role SET a = 1", "ALTER TABLE role ADD b INT"):
+        assert len(bench.alter(script)) == 1
+
+
+def test_a_file_does_not_count_as_edited_for_another_database(bench):
+    bench.alter("UPDATE app.role SET id = id * 10")
+    bench.book.params.alter_database = "other"
+    assert len(bench.alter("UPDATE app.role SET name = 'x'")) == 1
+
+
 def test_a_corrected_copy_of_an_unfinished_file_is_refused(bench):
     interrupt(bench, f"{NEW_ROLE} {OBSTACLE}")
     assert "--again" in refusal_of(bench, f"{NEW_ROLE} DELETE FROM permission", path="second.sql").next
