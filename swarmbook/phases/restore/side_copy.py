@@ -27,7 +27,7 @@ from swarmbook.params import Params
 from swarmbook.phases.restore.dropped import is_dropped, is_in_place, object_exists, points_before_removal
 from swarmbook.phases.restore.probe import data_directory_probe
 from swarmbook.phases.restore.source import RestoreSource, find_source, names_no_point, restored_owner
-from swarmbook.phases.restore.table_copy import Database, copy_tables
+from swarmbook.phases.restore.table_copy import Database, copy_tables, lost_defaults
 from swarmbook.phases.restore.table_objects import foreign_keys, list_objects
 from swarmbook.phases.restore.table_return import return_objects
 from swarmbook.ssh.hosts import Host
@@ -262,12 +262,14 @@ def _load_copy(book: Book, seen: _CopyState, source: Database, target: Database,
     omitted = [item for item in list_objects(source, table) if item.kind not in ("TABLE", "SEQUENCE")]
     keys = foreign_keys(source, tables)
     omitted += [key.as_object() for key in keys if key.parent_database != source.name or key.parent not in tables]
+    selected = [table] if table else []
+    defaults = lost_defaults(source, selected)
     with open_target(book) as cluster:
         record_replacement(cluster, [whole_database(into)])
     replacing = "OR REPLACE " if seen.comment == _INCOMPLETE_COMMENT else ""
     options = f"COLLATE {source.collation()} COMMENT '{_INCOMPLETE_COMMENT}'"
     host.run(sql_command(seen.container, f"CREATE {replacing}DATABASE `{into}` {options}"))
-    if problem := copy_tables(source, target, [table] if table else []):
+    if problem := copy_tables(source, target, selected):
         raise WorldError(
             f"the database {into} is incomplete; no other database was changed",
             where=host.name,
@@ -280,4 +282,8 @@ def _load_copy(book: Book, seen: _CopyState, source: Database, target: Database,
         )
     )
     reason = "omitted, because it could act on the live tables"
-    return [Check(seen.node, f"{item.kind.lower()} {item}", "not copied", reason, ok=True) for item in omitted]
+    findings = [Check(seen.node, f"{item.kind.lower()} {item}", "not copied", reason, ok=True) for item in omitted]
+    for column, value in defaults.items():
+        actual = f"now {value}, because its sequence is outside the copy"
+        findings.append(Check(seen.node, f"default of {into}.{column}", "not copied", actual, ok=True))
+    return findings

@@ -1,7 +1,7 @@
 """Copy tables exactly from a temporary server into a member, and compare their contents."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.secrets import mask
@@ -51,7 +51,8 @@ END FOR//"""  # noqa: S608 - constants
 
 # Lists each default that may use a sequence, with the start of a statement that changes the default.
 _SEQUENCE_DEFAULTS = f"""SELECT HEX(CONCAT('ALTER TABLE ', {QUOTED_IDENTIFIER.format("TABLE_NAME")},
-    ' ALTER COLUMN ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")})), HEX(COLUMN_DEFAULT), IS_NULLABLE
+    ' ALTER COLUMN ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")})), HEX(COLUMN_DEFAULT),
+    HEX(CONCAT(TABLE_NAME, '.', COLUMN_NAME)), IS_NULLABLE
   FROM information_schema.COLUMNS WHERE {_TABLE_FILTER} AND COLUMN_DEFAULT LIKE '%val(%'//"""  # noqa: S608 - constants
 _QUOTED_NAME = "`(?:[^`]|``)+`"
 #: Matches a sequence function as the server prints it. Strings and names match too, so that their contents are skipped.
@@ -130,6 +131,36 @@ def copy_tables(source: Database, target: Database, tables: Sequence[str], *, ke
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
 
 
+@dataclass(frozen=True)
+class _SequenceDefault:
+    """A column's default that uses sequences. ``alter`` is the start of a statement that changes the default."""
+
+    column: str
+    alter: str
+    expression: str
+    substitute: str
+    is_copied: bool
+
+
+def _sequence_defaults(source: Database, tables: Sequence[str]) -> Iterator[_SequenceDefault]:
+    for row in source.query_in_database(_SEQUENCE_DEFAULTS, tables):
+        *encoded, nullable = row.split("\t")
+        alter, expression, column = (bytes.fromhex(text).decode(errors="replace") for text in encoded)
+        databases = {call["database"] for call in _SEQUENCE_CALL.finditer(expression) if call["function"]}
+        if not databases:
+            continue
+        # DROP DEFAULT would fail for an invisible column.
+        substitute = "NULL" if nullable == "YES" else "0"
+        is_copied = not tables and databases == {f"`{source.name}`"}
+        yield _SequenceDefault(column, alter, expression, substitute, is_copied)
+
+
+def lost_defaults(source: Database, tables: Sequence[str]) -> dict[str, str]:
+    """Return the new default of each column whose sequence is outside the copy. Call this before :func:`copy_tables`."""
+    defaults = _sequence_defaults(source, tables)
+    return {default.column: default.substitute for default in defaults if not default.is_copied}
+
+
 def _detach_sequences(source: Database, target: Database, tables: Sequence[str]) -> str:
     """Remove the source's defaults that use sequences. Return the statements that set them on the target.
 
@@ -138,16 +169,10 @@ def _detach_sequences(source: Database, target: Database, tables: Sequence[str])
     """
     detach = ""
     attach = ""
-    for row in source.query_in_database(_SEQUENCE_DEFAULTS, tables):
-        *encoded, nullable = row.split("\t")
-        alter, default = (bytes.fromhex(text).decode(errors="replace") for text in encoded)
-        databases = {call["database"] for call in _SEQUENCE_CALL.finditer(default) if call["function"]}
-        if not databases:
-            continue
-        # DROP DEFAULT would fail for an invisible column.
-        detach += f"{alter} SET DEFAULT {'NULL' if nullable == 'YES' else 0}//\n"
-        if not tables and databases == {f"`{source.name}`"}:
-            attach += f"{alter} SET DEFAULT ({_with_sequences_in(target.name, default)})//\n"
+    for default in _sequence_defaults(source, tables):
+        detach += f"{default.alter} SET DEFAULT {default.substitute}//\n"
+        if default.is_copied:
+            attach += f"{default.alter} SET DEFAULT ({_with_sequences_in(target.name, default.expression)})//\n"
     if detach:
         source.query_in_database(detach, tables)
     return attach
