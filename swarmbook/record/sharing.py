@@ -57,6 +57,7 @@ class RunningMark:
     """Marks a run as running until :meth:`release` is called or the process ends.
 
     The mark is a lock on the folder itself, because a lock file would become a part of the record.
+    ``locked_file`` cannot lock a folder, and lacks the shared mode that lets several :func:`is_running` calls overlap.
 
     Raises:
         WorldError: The folder cannot be locked.
