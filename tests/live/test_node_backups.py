@@ -128,8 +128,9 @@ def test_a_commit_just_before_the_members_stop_is_not_discarded(lab):
     sql(lab, "CREATE TABLE unarchived (id INT PRIMARY KEY); INSERT INTO unarchived VALUES (8)")
     manager.sh("docker service rm galera_n1 galera_n2 galera_n3")
     until(lambda: not any(lab.machine(node).sh("docker ps -qf name=galera_n") for node in NODES))
-    lab.book("restore", "--yes").expect(2, "their data was not changed", "swarmbook run")
-    lab.book("run").expect(0)
+    lab.book("restore", "--yes").expect(2, "their data was not changed", "swarmbook recover")
+    lab.book("recover").expect(0)
+    lab.book("run", "--only", "11").expect(0)
     assert sql(lab, "SELECT id FROM unarchived") == ["id", "8"]
 
 

@@ -78,6 +78,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.phases.endpoint.step:_containers_probe": [(Params(),), (Params(endpoint_writer_port=3307),)],
     "swarmbook.components.galera.diverged:diverged_datadirs_probe": [("/srv/mariadb/galera",)],
     "swarmbook.components.galera.doomed_data:saved_data_probe": [("",), ("/srv/mariadb",)],
+    "swarmbook.phases.restore.stopped_members:_logs_probe": [("/srv/mariadb/galera/data", "a2b41c1f")],
     "swarmbook.phases.set_aside.listing:listing_probe": [("/srv/mariadb/galera",)],
     "swarmbook.phases.set_aside.logs:log_files_probe": [("/srv/mariadb/galera/data",)],
     "swarmbook.phases.set_aside.copy:first_error_probe": [("/srv/mariadb/galera/copy.err",)],
