@@ -689,7 +689,7 @@ backups-failing:
 cached-sequence:
   title: A sequence could give a value twice
   codes: [cached-sequence]
-  means: After a `ROLLBACK`, only the writer knows which values it has reserved, so the next writer can give them again. The same happens to a sequence in a column's default, if the table has a trigger or is written by one.
+  means: After a `ROLLBACK`, only the writer knows which values it has reserved, so the next writer can give them again. The same happens to a sequence in a column's default, if the table has a trigger or a child table, or if a trigger or a function writes to it.
   fix: |
     On the writer, read `SELECT next_not_cached_value FROM NAME`. Then run `ALTER SEQUENCE NAME INCREMENT BY 1 NOCACHE RESTART WITH VALUE`, with that value.
 

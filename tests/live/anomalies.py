@@ -147,11 +147,9 @@ def generate_ids(addresses, count):
         writers = Pool(addresses["writer"], stack)
         first = writers.connections[0]
         query(first, "CREATE SEQUENCE IF NOT EXISTS anomaly_number NOCACHE")
-        query(
-            first,
-            "CREATE TABLE IF NOT EXISTS anomaly_id (id SERIAL PRIMARY KEY, n INT DEFAULT NEXTVAL(anomaly_number))",
-        )
+        query(first, "CREATE TABLE IF NOT EXISTS anomaly_id (id SERIAL PRIMARY KEY, n INT)")
+        insert = "INSERT INTO anomaly_id (n) VALUES (NEXTVAL(anomaly_number)) RETURNING id"
         clients = itertools.islice(itertools.cycle(writers.connections), count)
-        ids = [query(client, "INSERT INTO anomaly_id VALUES () RETURNING id") for client in clients]
+        ids = [query(client, insert) for client in clients]
         assert query(first, "SELECT COUNT(*) FROM anomaly_id WHERE id <> n") == 0
         return ids

@@ -203,10 +203,6 @@ class Servers:
         self._sh(f"cp -a {_DATA}/servers/{number} {_SHARED}/export; chown -R mysql: {_SHARED}/export")
         subprocess.run(["mv", "-T", self._shared / "export", target], check=True)
 
-    def uncompared_tables(self) -> list[str]:
-        """Return the tables whose rows the corrections have reported as possibly different."""
-        return self._sh(f"find {_DATA}/uncompared -type f -exec cat {{}} +").split()
-
     def logs(self) -> str:
         """Return the end of each server's log."""
         return self._sh(f"tail -v -n 40 {_SHARED}/*.log")

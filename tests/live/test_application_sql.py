@@ -13,6 +13,7 @@ import pytest
 from pymysql.constants import CLIENT
 
 from swarmbook.agent import paths
+from swarmbook.phases.alter.execution import ORDER_IS_COMPARED
 
 from .conftest import until
 from .generated.sessions import assert_sessions_pass
@@ -23,6 +24,8 @@ STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "2000"))
 SEED = int(os.environ.get("SWARMBOOK_GENERATED_SEED", "1"))
 REFUSED = 1180
 ONLY_HERE = "SET wsrep_on = OFF;"
+#: Lets root create a table that only a dump or an earlier release can have.
+AS_A_DUMP = "SET foreign_key_checks = 0;"
 
 
 @pytest.fixture(scope="module", params=os.environ.get("SWARMBOOK_TEST_SERIES", "11.8 10.11").split())
@@ -128,7 +131,7 @@ def test_a_random_default_is_refused_only_for_existing_rows(lab, form):
         lab, "CREATE OR REPLACE TABLE random (id INT PRIMARY KEY)", add("early"), "INSERT INTO random (id) VALUES (1)"
     )
     assert app(lab, add("late")) == [REFUSED]
-    assert not app(lab, add("early"), "ALTER TABLE random MODIFY early VARCHAR(40) DEFAULT UUID()")
+    assert not app(lab, "ALTER TABLE random MODIFY early VARCHAR(40) DEFAULT UUID()")
     assert len(everywhere(lab, "SELECT * FROM random").split()) == 2
     assert not findings(lab, "uncompared")
 
@@ -245,31 +248,14 @@ def test_new_appliers_keep_the_character_set_of_a_latin1_session(lab):
     assert everywhere(lab, bodies) == "SET NEW.s = 'é'"
 
 
-@pytest.mark.parametrize("form", ["{}", 'EXECUTE IMMEDIATE "{}"', "BEGIN NOT ATOMIC {}; END"], ids=range(3))
-def test_create_select_with_a_function_leaves_the_sessions_settings(lab, form):
-    function = "CREATE OR REPLACE FUNCTION one() RETURNS INT BEGIN DECLARE x INT; SELECT 1 INTO x; RETURN x; END"
-    assert not app(lab, function, "DROP TABLE IF EXISTS selected")
-    settings = "SELECT @@character_set_client, @@sql_mode, @@wsrep_retry_autocommit"
-    with session(lab) as run:
-        run("SET NAMES latin1, sql_mode = 'NO_TABLE_OPTIONS'")
-        before = run(settings)
-        assert run(form.format("CREATE TABLE selected (PRIMARY KEY (n)) ROW_FORMAT=COMPACT SELECT one() n")) == ()
-        assert run(settings) == before
-    assert "COMPACT" in everywhere(lab, "SHOW CREATE TABLE selected")
-
-
 @pytest.mark.parametrize(
     ("preparation", "change"),
     [
         ("DO 0", "ALTER TABLE changed WAIT 0.5 ADD b INT"),
         ("DO 0", "ALTER TABLE changed WAIT /*! +1e1 */ ADD b INT"),
-        (
-            "CREATE TABLE words (value VARCHAR(30) PRIMARY KEY); SET innodb_ft_user_stopword_table = 'app/words'; DROP TABLE words",
-            "ALTER TABLE changed ADD b INT",
-        ),
-        ("CREATE OR REPLACE VIEW altered AS SELECT 1 a", "ALTER VIEW altered AS SELECT 2 a; ALTER TABLE changed ADD b INT"),
+        ("DO 0", "CREATE VIEW IF NOT EXISTS altered AS SELECT 2 a; ALTER TABLE changed ADD b INT"),
     ],
-    ids=["fractional wait", "wait in a comment", "dropped stopword table", "after ALTER VIEW"],
+    ids=["fractional wait", "wait in a comment", "after a view"],
 )  # fmt: skip
 def test_a_rewritten_schema_change_reaches_every_member(lab, preparation, change):
     assert not app(lab, "CREATE OR REPLACE TABLE changed (id INT PRIMARY KEY)", preparation, change)
@@ -297,7 +283,7 @@ def test_permitted_statements_do_not_count_as_denied(lab):
     with session(lab) as run:
         assert (
             run(
-                "DO 1; CREATE DEFINER=root@localhost VIEW counted_view AS SELECT 1; ALTER VIEW counted_view AS SELECT 2"
+                "DO 1; CREATE DEFINER=root@localhost VIEW counted_view AS SELECT 1; CREATE OR REPLACE VIEW counted_view AS SELECT 2"
             )
             == ()
         )
@@ -347,10 +333,10 @@ def test_replace_checks_the_foreign_key_of_a_versioned_table(lab):
     ],
 )
 def test_a_write_that_opens_a_sequence_without_using_it_is_replicated(lab, write):
+    table = "CREATE OR REPLACE TABLE numbered (id INT PRIMARY KEY, n INT DEFAULT NEXTVAL(numbers))"
+    root(lab, writer(lab), f"{AS_A_DUMP} CREATE SEQUENCE IF NOT EXISTS numbers NOCACHE; {table}")
     errors = app(
         lab,
-        "CREATE SEQUENCE IF NOT EXISTS numbers NOCACHE",
-        "CREATE OR REPLACE TABLE numbered (id INT PRIMARY KEY, n INT DEFAULT NEXTVAL(numbers))",
         "INSERT INTO numbered VALUES (1, 0)",
         # This closes the sequence, as a restart does.
         "RENAME TABLE numbers TO renamed, renamed TO numbers",
@@ -461,13 +447,6 @@ def test_a_statement_after_a_condition_is_the_same_on_every_member(lab):
     assert everywhere(lab, "SHOW TABLES LIKE 'fixed'") == ""
 
 
-def test_altering_another_accounts_view_makes_it_the_applications(lab):
-    root(lab, writer(lab), "CREATE SQL SECURITY INVOKER VIEW roots AS SELECT 1 AS n")
-    assert not app(lab, "ALTER VIEW roots AS SELECT 2 AS n")
-    query = "SELECT n, DEFINER, SECURITY_TYPE FROM roots, information_schema.VIEWS WHERE TABLE_NAME = 'roots'"
-    assert everywhere(lab, query).split() == ["2", "app@%", "INVOKER"]
-
-
 @pytest.mark.parametrize("form", ["{}", 'EXECUTE IMMEDIATE "{}"', "SET STATEMENT sql_mode = '' FOR {}"], ids=range(3))
 def test_the_application_can_grant_no_role(lab, form):
     root(
@@ -521,7 +500,7 @@ def test_settings_that_only_the_writer_has_reach_the_other_members(lab):
         root(
             lab,
             node,
-            "CREATE TABLE hours (id INT PRIMARY KEY, at TIMESTAMP, hour INT AS (HOUR(at)) STORED) "
+            f"{AS_A_DUMP} CREATE TABLE hours (id INT PRIMARY KEY, at TIMESTAMP, hour INT AS (HOUR(at)) STORED) "
             "ROW_FORMAT=DYNAMIC KEY_BLOCK_SIZE=4",
         )
         errors = app(lab, "INSERT INTO hours (id, at) VALUES (1, '2026-01-01 03:00:00')")
@@ -589,7 +568,7 @@ def test_a_definition_that_differs_is_reported_until_it_is_repaired(lab):
 
 def test_rows_that_may_differ_are_reported_until_they_are_compared(lab):
     assert not app(lab, "CREATE TABLE keyless SELECT seq AS n FROM seq_1_to_3")
-    root(lab, writer(lab), "ALTER TABLE keyless ADD id SERIAL PRIMARY KEY")
+    root(lab, writer(lab), f"EXECUTE IMMEDIATE 'ALTER TABLE keyless {ORDER_IS_COMPARED} ADD id SERIAL PRIMARY KEY'")
     until(lambda: findings(lab, "uncompared") == {node: ["app.keyless"] for node in NODES})
     lab.book("status").expect(1, "app.keyless")
     lab.book("verify").expect(0)
@@ -600,7 +579,9 @@ def test_rows_that_may_differ_are_reported_until_they_are_compared(lab):
 
 def test_a_cascade_into_a_versioned_table_is_reported(lab):
     reference = "FOREIGN KEY (id) REFERENCES zoned (id) ON DELETE CASCADE"
-    assert not app(lab, f"CREATE TABLE versioned (id INT PRIMARY KEY, {reference}) WITH SYSTEM VERSIONING")
+    root(
+        lab, writer(lab), f"{AS_A_DUMP} CREATE TABLE versioned (id INT PRIMARY KEY, {reference}) WITH SYSTEM VERSIONING"
+    )
     until(lambda: list(findings(lab, "uncompared")) == NODES)
     assert not app(lab, "DROP TABLE versioned")
     until(lambda: not findings(lab, "uncompared"))

@@ -69,6 +69,7 @@ def test_a_restored_copy_never_uses_a_live_sequence(lab):
     root(
         lab,
         """CREATE DATABASE `my-shöp.com` COLLATE latin1_bin; USE `my-shöp.com`; CREATE SEQUENCE s NOCACHE;
+        SET foreign_key_checks = 0;
         CREATE TABLE `Order Details` (id INT PRIMARY KEY DEFAULT NEXTVAL(s), label TEXT DEFAULT CONCAT('it''s ', LASTVAL(s)),
           plain TEXT DEFAULT 'nextval(`a`.`s`)') WITH SYSTEM VERSIONING;
         INSERT INTO `Order Details` VALUES (), ()""",

@@ -19,7 +19,8 @@ from swarmbook.ssh.probe import read_facts
 
 from .test_refusals import assert_refused, cluster, connect, run, running, series  # noqa: F401
 
-VISITS = """CREATE TABLE visit (id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED, hour INT AS (HOUR(at)));
+VISITS = """SET foreign_key_checks = 0;
+CREATE TABLE visit (id INT PRIMARY KEY, at TIMESTAMP NULL, day DATE AS (DATE(at)) STORED, hour INT AS (HOUR(at)));
 SET time_zone = '+09:00'; INSERT INTO visit (id, at) VALUES (1, '2026-03-02 03:00:00')"""
 #: Gives the row the same time, and the day that it has in UTC.
 RECOMPUTE = "SET time_zone = '+00:00'; DELETE FROM visit; INSERT INTO visit (id, at) VALUES (1, '2026-03-01 18:00:00')"

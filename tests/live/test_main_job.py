@@ -165,8 +165,8 @@ def test_a_cached_sequence_is_refused_and_an_existing_one_is_reported(lab):
     lab.book("sql", "ALTER SEQUENCE cached INCREMENT BY 1 NOCACHE RESTART WITH 1001").expect(0)
     table = "CREATE TABLE numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(cached))"
     trigger = "CREATE TRIGGER app.t BEFORE INSERT ON app.numbered FOR EACH ROW DO 0"
-    lab.book("sql", f"{table}; {trigger}").expect(1, "BEFORE INSERT trigger")
-    lab.book("sql", "--root", trigger).expect(0)
+    lab.book("sql", table).expect(1, "BEFORE INSERT trigger")
+    lab.book("sql", "--root", f"SET foreign_key_checks = 0; USE app; {table}; {trigger}").expect(0)
     lab.book("verify", "--only", "08").expect(1, "the default of app.numbered.id")
     lab.book("sql", "DROP TABLE numbered; DROP SEQUENCE cached").expect(0)
 
@@ -176,7 +176,7 @@ def test_verify_names_the_objects_that_would_be_refused(lab):
     built(lab)
     table = "CREATE TABLE app.visits (at TIMESTAMP PRIMARY KEY, day DATE AS (DATE(at)) STORED)"
     lab.book("sql", table).expect(1, "Use DATETIME")
-    lab.book("sql", "--root", table).expect(0)
+    lab.book("sql", "--root", f"SET foreign_key_checks = 0; {table}").expect(0)
     lab.book("sql", "CREATE PROCEDURE refresh() CREATE OR REPLACE TABLE report SELECT 1 AS id").expect(0)
     advice = ("swarmbook explain zoned-column", "swarmbook explain refused-program")
     lab.book("verify", "--only", "08").expect(1, "app.visits.day", "procedure app.refresh", *advice)

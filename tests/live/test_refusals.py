@@ -1,6 +1,7 @@
 """A statement that would make the members differ changes no member, however it is sent. Similar statements succeed."""
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pymysql
 import pytest
@@ -8,13 +9,16 @@ from pymysql.constants import CLIENT
 
 from swarmbook.components.galera.digest_sql import ROWS_DIGEST
 from swarmbook.components.galera.digests import _ACCOUNT_DIGESTS_SQL
+from swarmbook.components.sql.rewrite import replicable
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.server import Server
+from swarmbook.components.sql.statements import Statement
 from swarmbook.docker.host_engine import ensure_engine
 from swarmbook.images import ensure_image
 from swarmbook.images.pins import recipe_of
 from swarmbook.net.sql import Connection
 from swarmbook.params import Params
+from swarmbook.phases.alter.execution import ORDER_IS_COMPARED
 from swarmbook.phases.galera.conversion import _CONVERT_SQL
 from swarmbook.phases.migrate.comparison import checksums
 from swarmbook.phases.migrate.copy import copy_statements
@@ -28,6 +32,7 @@ SERIES = [
     for series in os.environ.get("SWARMBOOK_TEST_SERIES", "11.8 10.11").split()
 ]
 REFUSAL = 1180
+DEADLOCK = 1213
 OPTIONS = [
     "log_bin=binlog",
     "log_slave_updates=ON",
@@ -40,7 +45,12 @@ CREATE TABLE t (id INT PRIMARY KEY, at TIMESTAMP NULL, d DATETIME, day DATE AS (
 CREATE TABLE report (id INT PRIMARY KEY); INSERT INTO report VALUES (1);
 CREATE TRIGGER checked BEFORE INSERT ON report FOR EACH ROW DO 1;
 CREATE TABLE keyless (n INT); INSERT INTO keyless VALUES (1), (2);
-CREATE SEQUENCE numbers NOCACHE; CREATE TABLE numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(numbers))"""
+CREATE TABLE counted (id INT AUTO_INCREMENT PRIMARY KEY, at TIMESTAMP NOT NULL) SELECT NOW() AS at;
+CREATE TABLE child (id INT PRIMARY KEY REFERENCES t (id) ON DELETE CASCADE);
+CREATE TABLE versioned (id INT PRIMARY KEY) WITH SYSTEM VERSIONING;
+CREATE VIEW shown AS SELECT 1 AS id; CREATE EVENT later ON SCHEDULE AT '2037-01-01' DO DO 1;
+CREATE SEQUENCE numbers NOCACHE;
+SET foreign_key_checks = 0; CREATE TABLE numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(numbers))"""
 
 
 def quoted(sql):
@@ -68,7 +78,30 @@ REFUSED = [
     ("app", "CREATE TABLE u (id INT REFERENCES t (id) ON DELETE CASCADE) ENGINE = MyISAM", "ENGINE=InnoDB", WAYS),
     ("app", "CREATE OR REPLACE TABLE report (PRIMARY KEY (id)) SELECT 7 AS id FROM keyless", "DROP TABLE", WAYS),
     ("root", "CREATE OR REPLACE TABLE report ENGINE = MyISAM SELECT n FROM keyless", "DROP TABLE", WAYS),
-    ("app", "CREATE OR REPLACE TABLE report AS VALUES (1)", "DROP TABLE", ["direct", "prepared", "procedure"]),
+    ("app", "CREATE OR REPLACE TABLE report AS VALUES (1)", "DROP TABLE", ["direct", "second", "prepared", "procedure"]),
+    ("root", "CREATE TABLE u ENGINE = MEMORY SELECT 1 AS id", "ENGINE=InnoDB", PARSED_WAYS),
+    ("root", "ALTER TABLE keyless ADD id INT AUTO_INCREMENT PRIMARY KEY", "swarmbook alter", WAYS),
+    ("root", "ALTER IGNORE TABLE keyless ADD UNIQUE (n)", "swarmbook alter", WAYS),
+    ("root", "ALTER TABLE report ADD r DOUBLE DEFAULT RAND(7)", "UPDATE", WAYS),
+    ("root", "ALTER TABLE counted MODIFY id INT, ADD n INT AUTO_INCREMENT UNIQUE", "earlier statement", WAYS),
+    ("app", f"ALTER TABLE keyless {ORDER_IS_COMPARED} ADD id SERIAL", "swarmbook alter", ["direct"]),
+    ("root", "CREATE TABLE u (at TIMESTAMP, day DATE AS (DATE(at)) STORED)", "DATETIME", WAYS),
+    ("root", "CREATE TABLE u (id INT REFERENCES t (id) ON DELETE CASCADE) WITH SYSTEM VERSIONING", "RESTRICT", WAYS),
+    ("app", "ALTER TABLE child ADD SYSTEM VERSIONING", "RESTRICT", WAYS),
+    ("app", "ALTER TABLE versioned ADD FOREIGN KEY (id) REFERENCES t (id) ON UPDATE CASCADE", "RESTRICT", WAYS),
+    ("root", "ALTER TABLE report DISCARD TABLESPACE", "TRUNCATE", WAYS),
+    ("root", "ALTER TABLE report IMPORT TABLESPACE", "TRUNCATE", WAYS),
+    ("root", "OPTIMIZE LOCAL TABLE report", "Omit LOCAL", ["direct", "second", "prepared"]),
+    ("root", "SET STATEMENT explicit_defaults_for_timestamp = OFF FOR ALTER TABLE counted ADD n INT", "= ON", WAYS),
+    ("root", "SET STATEMENT sql_mode = 'ANSI_QUOTES' FOR ALTER TABLE t COMMENT \"a\"", "directly", WAYS),
+    ("root", "SET STATEMENT lock_wait_timeout = @@wait_timeout FOR ALTER TABLE t FORCE", "numbers", WAYS),
+    ("root", "SET div_precision_increment = 9", "CAST", WAYS),
+    ("app", "SET STATEMENT div_precision_increment = 9 FOR INSERT INTO t (id) VALUES (1)", "CAST", WAYS),
+    ("app", "ALTER VIEW shown AS SELECT 2 AS id", "CREATE OR REPLACE VIEW", ["direct", "second"]),
+    ("app", "ALTER EVENT later RENAME TO soon", "CREATE EVENT", ["direct", "second", "procedure"]),
+    ("app", "REVOKE SELECT ON test.* FROM app@localhost", "mariadb_grants", WAYS),
+    ("root", "CREATE TABLE u (id INT DEFAULT NEXTVAL(numbers))", "AUTO_INCREMENT", WAYS),
+    ("app", "CREATE TABLE u (id INT DEFAULT NEXTVAL(numbers)) SELECT n FROM keyless", "INSERT ... SELECT", WAYS),
     ("app", "ALTER TABLE keyless ADD id INT AUTO_INCREMENT PRIMARY KEY", "swarmbook alter", WAYS),
     ("app", "ALTER IGNORE TABLE keyless ADD UNIQUE (n)", "swarmbook alter", WAYS),
     ("app", "CREATE TABLE u (at TIMESTAMP, day DATE AS (DATE(at)) STORED, KEY (day))", "DATETIME", WAYS),
@@ -88,7 +121,53 @@ REFUSED = [
     ("root", "LOCK TABLES mysql.db WRITE", "REVOKE", ["direct", "second"]),
     ("app", "SET STATEMENT max_statement_time = 1e-6 FOR SET PASSWORD = ''", "ALTER USER", ["direct", "prepared"]),
 ]  # fmt: skip
+#: A statement that prepares root's session, a statement that is then refused, and a part of the safe form.
+REFUSED_IN_SESSION = [
+    ("LOCK TABLES report WRITE", "DO 1; ALTER TABLE report DISCARD TABLESPACE", "TRUNCATE"),
+    ("LOCK TABLES report WRITE", "BEGIN NOT ATOMIC EXECUTE IMMEDIATE 'ALTER TABLE report DISCARD TABLESPACE'; END", "TRUNCATE"),
+    ("LOCK TABLES report WRITE", "DO 1; CREATE OR REPLACE TABLE report (PRIMARY KEY (id)) SELECT NULL AS id", "DROP TABLE"),
+    ("LOCK TABLES t WRITE", "ALTER TABLE t ADD u UUID DEFAULT UUID()", "UNLOCK TABLES"),
+    ("LOCK TABLES t WRITE", "ALTER TABLE t DISABLE KEYS, ADD u UUID DEFAULT UUID()", "UNLOCK TABLES"),
+    ("LOCK TABLES keyless WRITE", "DROP TABLE keyless", "UNLOCK TABLES"),
+    ("PREPARE p FROM 'DO 1'", "EXECUTE p; CREATE OR REPLACE TABLE report SELECT 1 AS id", "DROP TABLE"),
+    ("PREPARE p FROM 'ALTER TABLE t ADD r REAL'; SET sql_mode = ANSI", "EXECUTE p", "reconnect"),
+    ("PREPARE p FROM 'BEGIN NOT ATOMIC ALTER TABLE t ADD r REAL; END'; SET sql_mode = ANSI", "EXECUTE p", "reconnect"),
+    ("PREPARE p FROM 'ALTER TABLE t ADD é INT'; SET NAMES latin1", "EXECUTE p", "reconnect"),
+    ("DO 1", "SET STATEMENT sql_mode = ANSI FOR BEGIN NOT ATOMIC ALTER TABLE t ADD r REAL; END", "reconnect"),
+    ("DO 1", "BEGIN NOT ATOMIC /*!50000 ALTER TABLE t */ FORCE; END", "executable comment"),
+    ("DO 1", "BEGIN NOT ATOMIC DECLARE n INT DEFAULT 2; ALTER EVENT later ON SCHEDULE EVERY n DAY; END", "constants"),
+    ("SET sql_mode = NO_DIR_IN_CREATE", "CREATE PROCEDURE p() DO 1", "NO_DIR_IN_CREATE"),
+    ("SET NAMES latin1", "CREATE PROCEDURE p() COMMENT 'é' DO 1", "utf8mb4"),
+    ("SET NAMES latin1", "CREATE FUNCTION f() RETURNS ENUM('é') RETURN 1", "utf8mb4"),
+    ("SET NAMES latin1", "CREATE VIEW `é` AS SELECT 1", "utf8mb4"),
+    ("SET NAMES latin1", "CREATE DEFINER = `é`@localhost TRIGGER g AFTER INSERT ON t FOR EACH ROW DO 1", "utf8mb4"),
+    ("SET NAMES latin1", "CREATE DEFINER = `é`@localhost EVENT e ON SCHEDULE AT '2037-01-01' DO DO 1", "utf8mb4"),
+    ("SET NAMES latin1", "CREATE TABLE u SELECT n FROM keyless", "INSERT ... SELECT"),
+    ("SET sql_mode = ANSI", "CREATE TABLE u SELECT n FROM keyless", "INSERT ... SELECT"),
+    ("SET default_storage_engine = MyISAM", "CREATE TABLE u (id INT)", "ENGINE=InnoDB"),
+    ("SET old_mode = ''", "CREATE TABLE u (id INT) CHARSET utf8", "old_mode"),
+    (
+        "CREATE TABLE words (value VARCHAR(9)); SET innodb_ft_user_stopword_table = 'test/words'; DROP TABLE words",
+        "ALTER TABLE t FORCE", "stopword",
+    ),
+]  # fmt: skip
 ALLOWED = [
+    "LOCK TABLES t WRITE; /*!40000 ALTER TABLE `t` DISABLE KEYS */; ALTER TABLE test.t ENABLE KEYS",
+    "LOCK TABLES keyless WRITE; TRUNCATE keyless",
+    "ALTER TABLE t ADD u UUID DEFAULT UUID()",
+    "ALTER TABLE counted ADD n INT, MODIFY id BIGINT AUTO_INCREMENT",
+    "ALTER TABLE numbered ADD n INT; CREATE TABLE u LIKE numbered",
+    "CREATE TABLE u (id INT REFERENCES t (id)) WITH SYSTEM VERSIONING",
+    "SET explicit_defaults_for_timestamp = OFF; ALTER TABLE t ADD n INT",
+    "SET STATEMENT sql_mode = '', lock_wait_timeout = 5 FOR ALTER TABLE t COMMENT 'a\\'b'",
+    "EXECUTE IMMEDIATE 'ALTER TABLE t FORCE'; SET sql_mode = ANSI; EXECUTE IMMEDIATE 'ALTER TABLE \"t\" FORCE'",
+    "BEGIN NOT ATOMIC ALTER TABLE t /* a comment */ COMMENT '*/5'; END",
+    "BEGIN NOT ATOMIC ALTER EVENT later ON SCHEDULE AT NOW() + INTERVAL 1 YEAR; END",
+    "SET NAMES latin1; CREATE PROCEDURE p(s CHAR(9)) SELECT 'é'",
+    "SET NAMES latin1; CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW DO 'é'",
+    "SET NAMES latin1; CREATE VIEW v AS SELECT 'é' AS s",
+    "SET NAMES latin1; CREATE TEMPORARY TABLE u SELECT 'é' AS s",
+    "SET div_precision_increment = DEFAULT",
     "CREATE TEMPORARY TABLE u (id INT) ENGINE = MEMORY; INSERT INTO u VALUES (1); ALTER TABLE u ENGINE = Aria",
     "EXECUTE IMMEDIATE 'CREATE OR REPLACE TEMPORARY TABLE u ENGINE = MEMORY SELECT * FROM keyless'",
     "EXECUTE IMMEDIATE 'CREATE TABLE u (engine CHAR(9) CHECK (engine = ''MEMORY'')) ENGINE = InnoDB'",
@@ -161,6 +240,95 @@ def test_a_refused_statement_changes_no_member(cluster, user, statement, advice,
             assert_refused(session, query, advice)
             run(session, "DROP PROCEDURE IF EXISTS p")
     assert cluster.dump(1) == before
+
+
+@pytest.mark.parametrize(("preparation", "statement", "advice"), REFUSED_IN_SESSION)
+def test_a_statement_that_is_refused_in_its_session_changes_no_member(cluster, preparation, statement, advice):
+    before = cluster.dump(1)
+    with connect(cluster) as root:
+        run(root, preparation)
+        assert_refused(root, statement, advice)
+    assert cluster.dump(1) == before
+
+
+def test_an_administrator_can_load_a_dump_with_refused_definitions(cluster):
+    with connect(cluster) as root:
+        run(root, "SET foreign_key_checks = 0")
+        run(root, "CREATE TABLE u (id INT PRIMARY KEY, at TIMESTAMP, day DATE AS (DATE(at)) STORED)")
+        run(root, "CREATE TABLE v (id INT REFERENCES t (id) ON DELETE CASCADE) WITH SYSTEM VERSIONING")
+
+
+def test_swarmbook_alter_can_number_rows_whose_order_it_has_compared(cluster):
+    with connect(cluster) as root:
+        run(root, replicable(Statement.of(f"ALTER TABLE keyless {ORDER_IS_COMPARED} ADD id SERIAL")))
+    with connect(cluster, node=2) as reader:
+        assert run(reader, "SELECT id, n FROM keyless") == ((b"1", b"1"), (b"2", b"2"))
+
+
+def test_a_random_default_is_refused_while_an_empty_table_has_an_uncommitted_row(cluster):
+    with connect(cluster, "app") as inserting, connect(cluster, "app") as altering:
+        run(inserting, "BEGIN; INSERT INTO t (id) VALUES (1)")
+        assert_refused(altering, "ALTER TABLE t ADD u UUID DEFAULT UUID()", "UPDATE")
+        run(inserting, "COMMIT")
+
+
+def test_no_row_arrives_between_the_check_of_an_empty_table_and_its_random_default(cluster):
+    """The fixture compares the members' rows."""
+
+    def error_of(session, sql):
+        try:
+            run(session, sql)
+        except pymysql.MySQLError as error:
+            return error.args[0]
+        return 0
+
+    with connect(cluster, "app") as inserting, connect(cluster, "app") as altering, ThreadPoolExecutor() as pool:
+        for number in range(100):
+            run(altering, f"CREATE TABLE raced{number} (id INT PRIMARY KEY)")
+            insert = f"DO SLEEP({number / 20_000}); INSERT INTO raced{number} (id) VALUES (1)"
+            inserted = pool.submit(error_of, inserting, insert)
+            assert error_of(altering, f"ALTER TABLE raced{number} ADD u UUID DEFAULT UUID()") in (0, REFUSAL)
+            assert inserted.result() in (0, DEADLOCK)
+
+
+@pytest.mark.parametrize(
+    ("preparation", "write"),
+    [
+        ("CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW UPDATE old SET n = 2", "INSERT INTO t (id) VALUES (5)"),
+        ("DO 1", "UPDATE keyless, old SET keyless.n = 3, old.n = 2"),
+        ("DO 1", "LOCK TABLES t WRITE, old WRITE"),
+        ("BEGIN; UPDATE report SET id = 3", "UPDATE old SET n = 2"),
+        ("SET autocommit = 0; UPDATE old SET n = 1", "INSERT INTO t (id) VALUES (5)"),
+    ],
+)
+def test_a_transaction_cannot_write_to_innodb_and_to_an_existing_table_of_another_engine(cluster, preparation, write):
+    with connect(cluster) as root:
+        run(root, "CREATE TABLE mysql.old (n INT NOT NULL) ENGINE = MEMORY; RENAME TABLE mysql.old TO test.old")
+        run(root, "INSERT INTO old VALUES (1); UPDATE report SET id = 1; UPDATE old SET n = (SELECT id FROM report)")
+    with connect(cluster, "app") as session:
+        run(session, preparation)
+        assert_refused(session, write, "separate transactions")
+        run(session, "COMMIT; UPDATE report SET id = 2; COMMIT")
+        assert run(session, "SELECT n, (SELECT COUNT(*) FROM t) FROM old") == ((b"1", b"0"),)
+        run(session, "DROP TABLE old")
+    with connect(cluster, node=2) as reader:
+        assert run(reader, "SELECT id FROM report") == ((b"2",),)
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize(
+    ("preparation", "change"),
+    [("LOCK TABLES keyless WRITE", "INSERT INTO keyless VALUES (3)"), ("DO 1", "TRUNCATE keyless")],
+)
+def test_a_change_is_logged_in_spite_of_sql_log_bin(cluster, preparation, change, way):
+    steps, query = WAYS[way](f"SET STATEMENT sql_log_bin = 0 FOR {change}")
+    with connect(cluster) as root:
+        for sql in [*steps, preparation]:
+            run(root, sql)
+        ((log, position, *_),) = run(root, "SHOW MASTER STATUS")
+        run(root, query)
+        events = run(root, f"SHOW BINLOG EVENTS IN '{log.decode()}' FROM {int(position)}")
+    assert any(change.encode() in event[-1] for event in events)
 
 
 @pytest.mark.parametrize("statement", ALLOWED)

@@ -24,8 +24,6 @@ SAMPLE = {
     "foreign_definer_is_checked_too_late",
     "replicated_write_is_missing_from_binlog",
 }
-#: The corrections cannot prevent these faults, and report the table instead.
-ONLY_REPORTED = {"new_auto_increment_numbers_rows_differently": "test.t"}
 
 
 def case(series, reproduction):
@@ -64,13 +62,8 @@ def test_the_stock_server_has_the_fault_in_exactly_the_affected_series(servers, 
 
 
 @each_case
-def test_the_corrections_prevent_or_report_the_fault(servers, series, reproduction):
-    corrected = servers(series, corrections=True)
-    if table := ONLY_REPORTED.get(reproduction.name):
-        assert_shows_fault(corrected, reproduction)
-        assert set(corrected.uncompared_tables()) == {table}
-    else:
-        assert_is_correct(corrected, reproduction)
+def test_the_corrections_prevent_the_fault(servers, series, reproduction):
+    assert_is_correct(servers(series, corrections=True), reproduction)
 
 
 @pytest.mark.parametrize(
@@ -88,7 +81,7 @@ def test_a_schema_change_with_session_settings_takes_one_gtid_on_every_member(se
 
     with corrected.running(2, options), corrected.connect(1) as session:
         session.query("CREATE TABLE test.t (id INT PRIMARY KEY)")
-        for number, setting in enumerate(["time_zone = '+05:00'", "time_zone = DEFAULT, div_precision_increment = 1"]):
+        for number, setting in enumerate(["time_zone = '+05:00'", "time_zone = '-08:00', default_week_format = 3"]):
             before = last_numbers()
             session.query(f"SET {setting}")
             session.query(f"ALTER TABLE test.t ADD at{number} TIMESTAMP NOT NULL DEFAULT '2020-01-01 12:00:00'")

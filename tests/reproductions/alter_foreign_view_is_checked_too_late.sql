@@ -11,7 +11,7 @@ CREATE VIEW v AS SELECT 1 AS n;
 
 -- On node 1, as app:
 ALTER VIEW v AS SELECT 2 AS n;
--- Expected: error 1227 or success
+-- Expected: error 1227 or success or a refusal
 -- Actual: error 1227
 
 -- On node 2:

@@ -7,6 +7,8 @@
 -- On node 1:
 SET sql_mode = ANSI;
 CREATE TABLE t (id INT PRIMARY KEY) ROW_FORMAT=COMPACT SELECT 1 AS id;
+-- Expected: success or a refusal
+-- Actual: success
 
 -- On node 2:
 SELECT ROW_FORMAT FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'test';

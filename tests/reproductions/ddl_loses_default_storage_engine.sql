@@ -7,6 +7,8 @@
 -- On node 1:
 SET default_storage_engine = MyISAM;
 CREATE TABLE t (id INT PRIMARY KEY);
+-- Expected: success or a refusal
+-- Actual: success
 
 -- On node 2:
 SELECT ENGINE FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'test';

@@ -7,6 +7,8 @@
 -- On node 1:
 CREATE TABLE t (id INT PRIMARY KEY, share DECIMAL(30, 20) AS (id / 7) STORED);
 SET div_precision_increment = 20;
+-- Expected: success or a refusal
+-- Actual: success
 FLUSH LOCAL TABLES;
 INSERT INTO t (id) VALUES (1);
 

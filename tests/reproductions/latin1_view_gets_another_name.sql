@@ -10,6 +10,8 @@
 -- On node 1:
 SET NAMES latin1;
 CREATE VIEW `é` AS SELECT 1;
+-- Expected: success or a refusal
+-- Actual: success
 CREATE PROCEDURE `é`() DO 1;
 
 -- On node 2:

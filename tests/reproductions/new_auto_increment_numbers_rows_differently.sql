@@ -17,6 +17,8 @@ INSERT INTO t VALUES ('b');
 -- On node 1:
 COMMIT;
 ALTER TABLE t ADD id INT AUTO_INCREMENT PRIMARY KEY;
+-- Expected: success or a refusal
+-- Actual: success
 SELECT id, name FROM t;
 -- Result: 1, a; 2, b
 

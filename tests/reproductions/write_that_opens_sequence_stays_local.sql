@@ -8,6 +8,7 @@
 
 -- On node 1:
 CREATE SEQUENCE numbers NOCACHE;
+SET foreign_key_checks = 0;
 CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(numbers));
 -- This closes the sequence, as a restart does.
 FLUSH LOCAL TABLES;

@@ -5,7 +5,7 @@
 #   tests                SUITE.TEST, or SUITE.TEST,COMBINATION for one combination of a test.
 
 - page: docs/schema.md
-  quote: "A sequence with `INCREMENT BY 0` and a cache, whose values could repeat after a failover"
+  quote: "A sequence with `INCREMENT` and without `NOCACHE`, whose values could repeat after a failover"
   tests:
     - galera.galera_sequences
     - galera.galera_sequences_transaction
@@ -47,9 +47,8 @@
     - galera.tmp_space_usage
     - galera.wsrep_mode_strict_replication
 
-- page: docs/mariadb.md
-  quote: "It also keeps a session's `default_storage_engine` at InnoDB"
-  # These tests also fail with prefer_innodb OFF, because CREATE TABLE is then refused in such a session.
+- page: docs/schema.md
+  quote: "or comes from the session's `default_storage_engine`"
   tests:
     - galera.MDEV-29142
     - galera.MDEV-30764

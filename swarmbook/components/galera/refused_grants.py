@@ -8,8 +8,8 @@ from swarmbook.components.galera.refused_objects import check_none
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import Probe, line
 
-#: The bits of SELECT, INSERT, UPDATE, REFERENCES and CREATE USER in mysql.global_priv, as in grant_refusals.h.
-_GRANTOR = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 11 | 1 << 25
+#: The bits of SELECT, INSERT, UPDATE, REFERENCES, CREATE USER and SET USER in mysql.global_priv, as in grant_refusals.h.
+_GRANTOR = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 11 | 1 << 25 | 1 << 30
 _GRANT_OPTION = 1 << 10
 _GRANT_STATEMENT = rb"(?i)\bGRANT\s[^;]*\bTO\b"
 # A session can get the global privileges from a role, but a stored program has only those of its definer. A trigger or a

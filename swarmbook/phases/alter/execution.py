@@ -28,6 +28,8 @@ from swarmbook.phases.alter.toolkit import fill_copy
 
 #: The server's errors for an ALGORITHM or LOCK option that a table does not support.
 _UNSUPPORTED_ALGORITHM = (1845, 1846)
+#: Without this comment, the members refuse a change that depends on the order of the rows: see ddl_refusals.h.
+ORDER_IS_COMPARED = "/* the order of the rows is compared */"
 
 
 def _same_value(old: Column, new: Column) -> str:
@@ -176,8 +178,12 @@ def _require_same_result_on_members(target: Target, analysis: Analysis, table: S
 
 
 def _run_in_session(target: Target, session: Server, analysis: Analysis) -> None:
-    with doing(target.node, f"statement {analysis.item.number}"):
-        analysis.item.run(session, analysis.options)
+    item = analysis.item
+    # The members also ask for the comment if a statement only repeats a column's AUTO_INCREMENT.
+    if item.change and (analysis.depends_on_row_order or item.statement.has_word("AUTO_INCREMENT")):
+        item = replace(item, change=replace(item.change, clauses=f"{ORDER_IS_COMPARED} {item.change.clauses}"))
+    with doing(target.node, f"statement {item.number}"):
+        item.run(session, analysis.options)
 
 
 def _run_directly(target: Target, session: Server, analysis: Analysis, entry: dict[str, Any]) -> None:

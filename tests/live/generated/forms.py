@@ -169,7 +169,7 @@ _STATEMENTS = {
         "EXECUTE IMMEDIATE 'ALTER TABLE <t> ADD <added> INT DEFAULT ?' USING <i>",
         "BEGIN NOT ATOMIC DECLARE days INT DEFAULT <i>; ALTER EVENT e1 ON SCHEDULE EVERY days DAY STARTS '2036-06-01'; END",
     ],
-    # Only a query that begins with one of these can be refused. See docs/schema.md.
+    # The server would not replicate these. See docs/schema.md.
     "unreplicated": [
         "ALTER FUNCTION f1 <characteristic>", "ALTER PROCEDURE p1 COMMENT 'a'", "ALTER TABLE <t> DISCARD TABLESPACE",
         "CREATE TABLE <new> (PRIMARY KEY (id)) <partitions> <select>", "CREATE OR REPLACE TABLE <new> <filled_table>",
@@ -249,8 +249,7 @@ _REPORTS = {
     "key_column": ["FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'k1' AND COLUMN_NAME = 'id'"],
 }  # fmt: skip
 
-#: A cascade gives the history of a versioned table other times on each member, so a batch has only one of the two features.
-#: See docs/schema.md.
+#: A cascade into a versioned table is refused, so a batch has only one of the two features.
 _CASCADES = {
     "action": ["CASCADE", "CASCADE", "SET NULL", "RESTRICT"],
     "versioning": ["COMMENT 'a'"],
@@ -268,14 +267,8 @@ GRAMMARS = [_PARTS | _STATEMENTS | _REPORTS | features for features in (_CASCADE
 
 #: The forms of a batch that is also compared on standbys and replays. They add to those above, or replace them.
 COPY_FORMS = {
-    # A replica computes a stored column again, with its own settings. Only those that use the time zone are refused.
-    "stored_expression": ["n + id", "CONCAT(s, 'é')", "YEAR(d)", "HOUR(ts)", "UNIX_TIMESTAMP(d)"],
-    "stored_number": ["n * 7"],
     # With NOWAIT, InnoDB's background threads can make the statement fail on the standalone server.
     "wait": ["WAIT 60"],
-    # A replica misreads the names and comments of views and routines from a session outside UTF-8: see docs/limits.md.
-    "view": ["v1", "v2", "v3", "v3"],
-    "characteristic": ["", "SQL SECURITY INVOKER", "COMMENT 'a'", "DETERMINISTIC"],
     # The settings that mariadb-dump, mydumper, phpMyAdmin and the migration tools of frameworks send.
     "tool_setting": [
         *["SET <checks>"] * 4, "SET foreign_key_checks = 1, unique_checks = 1", "SET sql_log_bin = 0",
@@ -286,6 +279,46 @@ COPY_FORMS = {
         "SET check_constraint_checks = 0", "SET innodb_strict_mode = 0", "SET system_versioning_alter_history = KEEP",
         "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
     ],
+    # Engines, generated columns, sequences and CREATE OR REPLACE, each with writes that depend on the result.
+    "feature": [
+        ["<create> TABLE <new:1> <plain_table> ENGINE = <engine>", "<fill_new>", "UPDATE <new:1> SET <assign> WHERE <where>"],
+        ["DROP TABLE IF EXISTS <new:1>", "CREATE TABLE <new:1> ENGINE = <engine> <select>", "DELETE FROM <new:1> WHERE id = <i>"],
+        ["EXECUTE IMMEDIATE '<create> TABLE <new:1> <plain_table> ENGINE = <engine>'", "<fill_new>"],
+        ["BEGIN NOT ATOMIC CREATE TABLE IF NOT EXISTS <new> ENGINE = <engine> <select>; END"],
+        [
+            "CREATE OR REPLACE TEMPORARY TABLE scratch (id INT NOT NULL) ENGINE = <engine>", "BEGIN", "INSERT INTO scratch VALUES (<i>)",
+            "UPDATE t7 JOIN scratch USING (id) SET t7.n = t7.n + 1", "COMMIT", "DROP TEMPORARY TABLE scratch",
+        ],
+        *[[
+            f"CREATE OR REPLACE TABLE <new:1> (id INT <primary>, {COLUMNS}, a VARCHAR(99) AS (<expression>) <storage>, KEY (a))",
+            "<row_setting>", "<fill_new>", "<row_setting>", "UPDATE <new:1> SET <assign> WHERE <where>", "DELETE FROM <new:1> WHERE <where>",
+        ]] * 3,
+        ["CREATE OR REPLACE SEQUENCE q3 START WITH 1<i>0 <sequence_option>", "INSERT INTO <t> (id, n) VALUES (NEXTVAL(q3), LASTVAL(q3))"],
+        ["CREATE SEQUENCE IF NOT EXISTS q3 NOCACHE", "BEGIN", "UPDATE t7 SET n = NEXT VALUE FOR q3 WHERE id = <i>", "COMMIT"],
+        ["CREATE OR REPLACE TABLE <new:1> (id INT PRIMARY KEY DEFAULT NEXTVAL(q1), n INT)", "INSERT INTO <new:1> (n) VALUES (<i>)"],
+        ["CREATE OR REPLACE TRIGGER g3 BEFORE INSERT ON <t:1> FOR EACH ROW SET NEW.n = NEXTVAL(q1)", "INSERT INTO <t:1> (id) VALUES (4<i>)"],
+        *[[
+            "CREATE SEQUENCE IF NOT EXISTS committed NOCACHE", "CREATE TABLE IF NOT EXISTS numbered (id INT PRIMARY KEY)",
+            "CREATE FUNCTION IF NOT EXISTS number() RETURNS INT BEGIN INSERT INTO numbered VALUES (NEXTVAL(committed)); RETURN 1; END",
+            "<sequence_user>", "<sequence_write>", "COMMIT",
+        ]] * 3,
+        ["CREATE OR REPLACE TABLE <new:1> <table>", "<fill_new>"],
+        ["DO 1; CREATE OR REPLACE TABLE <new> (PRIMARY KEY (id)) SELECT NULL AS id"],
+        ["BEGIN NOT ATOMIC EXECUTE IMMEDIATE 'CREATE OR REPLACE TABLE <new> SELECT id FROM t1'; END"],
+    ],
+    # With each of these, the server would not log the value of a default.
+    "sequence_user": [
+        "CREATE TABLE IF NOT EXISTS below (id INT PRIMARY KEY REFERENCES numbered (id))",
+        "CREATE OR REPLACE TRIGGER numbering BEFORE INSERT ON numbered FOR EACH ROW SET NEW.id = NEXTVAL(committed)",
+        "ALTER TABLE numbered ALTER id SET DEFAULT NEXTVAL(committed)",
+    ],
+    "sequence_write": ["INSERT INTO numbered VALUES (NEXTVAL(committed))", "DO number()", "REPLACE INTO numbered VALUES (DEFAULT)"],
+    "plain_table": [f"(id INT <primary>, {COLUMNS})"],
+    "primary": ["PRIMARY KEY", "PRIMARY KEY", "NOT NULL"],
+    "storage": ["STORED", "STORED", "VIRTUAL"],
+    "fill_new": ["INSERT INTO <new:1> <loaded_rows>"],
+    "row_setting": ["SET time_zone = '+05:30'", "SET time_zone = DEFAULT", "SET div_precision_increment = <i>", "DO 0"],
+    "sequence_option": ["NOCACHE", "NOCACHE", "INCREMENT BY 7 NOCACHE", "INCREMENT BY 0 CACHE 10"],
     "checks": ["foreign_key_checks = 0", "foreign_key_checks = 0, unique_checks = 0", "foreign_key_checks = 0, unique_checks = 0"],
     "load": [
         ["SET <checks>", "TRUNCATE <t:1>", "<fill>"],

@@ -39,7 +39,9 @@ def _read_table(server, database, name, kind):
     text = server.raw_rows(f"SHOW CREATE {'SEQUENCE' if kind == 'SEQUENCE' else 'TABLE'} {table}")[0][1]
     definition = re.sub(r" AUTO_INCREMENT=\d+", "", text.decode(errors="backslashreplace")).split("\n")
     if kind == "SEQUENCE":
-        return Contents(definition)
+        # Only the writer keeps a value that was rolled back, so the value is compared only for a sequence without such.
+        value = server.rows(f"SELECT next_not_cached_value FROM {table}") if name == "committed" else []
+        return Contents([*definition, *map(repr, value)])
     columns = dict(server.rows(_COLUMNS, database, name))
     if kind == "SYSTEM VERSIONED":
         columns |= {"row_start": "timestamp", "row_end": "timestamp"}

@@ -46,7 +46,7 @@ def program_of(tables, rng):
     names = (f"step{number}" for number in itertools.count())
     script = []
     for table in tables:
-        script += table.before
+        script += [*table.settings, *table.before]
         script += rng.choice(_WRAPPERS)(table.create, next(names))
         if table.rows:
             script += rng.choice(_WRAPPERS)(table.insert(table.rows), next(names))

@@ -43,6 +43,8 @@ _REFUSALS = (1180, 1235)
 #: The columns whose values differ from a standalone server's: random values, and AUTO_INCREMENT values.
 _UNREPEATABLE_COLUMNS = frozenset({"random", "serial"})
 _MISSING_PARENT = 1452
+#: The cluster gives a permanent table InnoDB instead: see docs/schema.md.
+_REPLACED_ENGINE = re.compile(r"((?<!TEMPORARY) TABLE .* ENGINE = )(?:MyISAM|Aria|MEMORY|CSV)")
 _UNCOMPARED_FILES = "/var/lib/galera/uncompared/*"
 
 
@@ -187,12 +189,16 @@ class Batch:
             for number, statement in enumerate(statements):
                 clock = f"SET timestamp = {1_900_000_000 + number}.123456"
                 run_statement(cluster, clock)
-                # The cluster ignores a session's value of these two variables: see docs/mariadb.md.
-                run_statement(standalone, f"{clock}, unique_checks = 1, default_storage_engine = InnoDB")
+                # The cluster ignores a session's value of this variable: see docs/mariadb.md.
+                run_statement(standalone, f"{clock}, unique_checks = 1")
                 actual = self._run(cluster, statement)
-                # A refused schema change still commits the open transaction.
                 is_refused = actual.error in _REFUSALS and "Galera" in actual.message
-                expected = run_statement(standalone, "COMMIT" if is_refused else statement)
+                # Some refusals come after the statement has committed the open transaction.
+                if is_refused:
+                    run_statement(cluster, "COMMIT")
+                expected = run_statement(
+                    standalone, "COMMIT" if is_refused else _REPLACED_ENGINE.sub(r"\1InnoDB", statement)
+                )
                 if (actual.error, expected.error) == (_MISSING_PARENT, 0) and self._is_versioned_replace(statement):
                     self._report.add_refusal(
                         "the cluster", "REPLACE with a missing parent, which 11.8 accepts", statement

@@ -11,8 +11,6 @@ _FUNCTIONS = "SELECT * FROM information_schema.SQL_FUNCTIONS ORDER BY 1"
 _SKIPPED_VARIABLES = re.compile(
     # These end the session, or only limit a wait.
     r".*timeout.*|completion_type|timestamp"
-    # With OFF, ALTER TABLE has a random result, also on a standalone server: see docs/schema.md. One form sets it.
-    r"|explicit_defaults_for_timestamp"
     # The plugin force_binlog ignores this one: see docs/mariadb.md.
     r"|sql_log_bin"
     # A standalone server refuses these. The forms for several connections set them.
@@ -40,7 +38,7 @@ WEIGHTS = {
     "alone": _MIX | {"lone_change": 2},
     "together": _MIX | {"unrepeatable_write": 4},
     "reports": {"report": 1},
-    "copies": _MIX | {"load": 8, "tool_setting": 4},
+    "copies": _MIX | {"load": 8, "tool_setting": 4, "feature": 8},
 }
 
 
@@ -57,8 +55,7 @@ def _sample_values(name, kind, default, minimum, choices):
     if kind == "FLAGSET":
         return [f"'{flag}={state}'" for flag in choices.split(",") if flag != "default" for state in ("on", "off")]
     if choices:
-        # The server does not replicate this one mode, so stored programs would differ in it: see docs/schema.md.
-        names = [choice for choice in choices.split(",") if choice != "NO_DIR_IN_CREATE"]
+        names = choices.split(",")
         return [f"'{choice}'" for choice in [*names, *([""] if kind == "SET" else [])]]
     if minimum is not None:
         return [minimum, f"{minimum} + 1", f"{minimum} + 7", default or "0"]

@@ -38,6 +38,8 @@ class Table:
     partitioned: bool = False
     before: list = field(default_factory=list)
     after: list = field(default_factory=list)
+    #: The session settings that only the cluster needs for this table.
+    settings: list = field(default_factory=list)
 
     @property
     def create(self):
@@ -54,7 +56,7 @@ class Table:
 
     def statements(self, *, explicit_ids):
         inserts = [self.insert(self.rows, first_id=1 if explicit_ids else None)] if self.rows else []
-        return [*self.before, self.create, *inserts, *self.after]
+        return [*self.settings, *self.before, self.create, *inserts, *self.after, "SET foreign_key_checks = 1"]
 
 
 class Generator:
@@ -220,6 +222,8 @@ class Generator:
 
     def _add_sequence(self, table):
         sequence = quote(self.name("s"))
+        # The cluster accepts a sequence in a default only as part of a dump.
+        table.settings.append("SET foreign_key_checks = 0")
         table.before.append(f"CREATE SEQUENCE {sequence} START WITH 500 NOCACHE")
         table.columns.append(Column(self.name("c"), _INT, f"DEFAULT NEXTVAL({sequence})", tuple(_INT.values)))
 

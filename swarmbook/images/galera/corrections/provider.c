@@ -55,7 +55,9 @@ static void read_replicated(change *c, token text)
 /* The server's version of a statement has its names and comments in UTF-8, although the event declares the client's character set. */
 static int has_converted_text(const change *c)
 {
-  if (IS_COMMAND(c, "create_table", "drop_table") && has_temporary_table(c, 1)) return !is_ascii(c->event.text);
+  /* An earlier event holds the definition of a temporary table that LIKE copies. */
+  if (IS_COMMAND(c, "create_table") && has_temporary_table(c, 2)) return 1;
+  if (IS_COMMAND(c, "drop_table") && has_temporary_table(c, 1)) return !is_ascii(c->event.text);
   return !IS_COMMAND(c, "alter_event") && count_non_ascii(c->event.text) != count_non_ascii(c->sent);
 }
 

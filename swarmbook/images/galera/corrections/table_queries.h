@@ -36,7 +36,8 @@ static inline int is_versioned(const table_name *table)
 /* A unique key on NOT NULL columns also counts, because InnoDB orders the rows by it. */
 static inline int has_primary_key(const table_name *table)
 {
-  return has_entry(table, "COLUMNS", "COLUMN_KEY =", "'PRI'");
+  return ask("SELECT 1 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = %s AND TABLE_NAME = %s AND COLUMN_KEY = 'PRI'",
+             as_string(table->database).text, as_string(table->name).text).rows > 0;
 }
 
 /*

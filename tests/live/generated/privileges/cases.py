@@ -1,6 +1,5 @@
 """Draw a case: a statement, its account, the way in which it is sent, and the state of its session."""
 
-import re
 from dataclasses import dataclass, replace
 
 from ..grammar import expand_all
@@ -173,12 +172,8 @@ def draw_case(rng):
         session=session,
         session_statement=_draw_session_statement(rng, session),
     )
-    # See "Statements that can make the members differ" in docs/schema.md.
-    if session == LOCK and " DISCARD " in statement:
-        return case.without("way")
     # See "Limits and locks" in docs/schema.md.
-    is_first = case.way != "after another statement"
-    if session == LIMIT and re.match(r"SET @a = 1, PASSWORD" if is_first else r"SET (@a = 1, )?PASSWORD", statement):
+    if session == LIMIT and statement.startswith("SET @a = 1, PASSWORD"):
         return case.without("session", "session_statement")
     return case
 

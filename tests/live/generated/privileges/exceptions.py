@@ -2,31 +2,35 @@
 
 import re
 
-from .cases import BLOCK_WAYS, LIMIT, LOCK, PROGRAM_WAYS, READ_ONLY, TEMPORARY, TOP_LEVEL_WAYS
+from .cases import BLOCK_WAYS, LIMIT, LOCK, READ_ONLY, TEMPORARY, TOP_LEVEL_WAYS
 from .comments import GALERA_COMMENT
 from .forms import FOREIGN_DEFINERS
 
 _REFUSAL = 1180
 #: The errors of a statement that exceeds a limit, by the limit's variable.
 _LIMIT_ERRORS = {"max_statement_time": (1969, 1213, 1210, 1317), "max_session_mem_used": (1290, 1213, 1210, 1317)}
-_DEADLOCK = 1213
 _NOT_LOCKED = 1100
 #: "Refused statements" in docs/schema.md, as far as the grammar has them and a standalone server can allow them.
 _REFUSED = {
     "ALTER PROCEDURE and ALTER FUNCTION": r"ALTER (PROCEDURE|FUNCTION) ",
-    "GRANT by an account without global privileges": r"GRANT ",
+    "GRANT or REVOKE by an account without SET USER": r"(GRANT|REVOKE) ",
     "GRANT PROXY and REVOKE PROXY": r"(GRANT|REVOKE) PROXY ",
     "CURRENT_ROLE in a statement on accounts": r"(?!CREATE (OR REPLACE )?ROLE|.* DEFINER=).*\bCURRENT_ROLE\b",
     "a role for CURRENT_USER": r"(GRANT|REVOKE) (?!.* ON ).* (TO|FROM) .*\bCURRENT_USER\b",
     "SET PASSWORD with other assignments": r"SET (@a = 1, PASSWORD|PASSWORD .*, @a)",
     "CREATE OR REPLACE TABLE ... SELECT": r"CREATE OR REPLACE TABLE .* SELECT ",
-    "a sequence in a default of a table with a trigger": r"ALTER TABLE .*\bchild .*DEFAULT \(?NEXT",
+    "a sequence in a default": r".* TABLE .*DEFAULT \((NEXT|LASTVAL|SETVAL)",
+    "OPTIMIZE LOCAL": r"OPTIMIZE LOCAL ",
+    "ALTER VIEW": r"ALTER .*\bVIEW ",
+    "ALTER EVENT ... RENAME": r"ALTER .*\bEVENT .* RENAME ",
     "DISCARD TABLESPACE": r"ALTER TABLE \S+ DISCARD TABLESPACE",
 }
 _REFUSED_IN_10_11 = r"CREATE TABLE .* PARTITION BY .* SELECT "
 _REFUSED_ON_TEMPORARY_TABLE = r"RENAME TABLE |.*\b(TRIGGER|PARTITION|SEQUENCE) "
+_ALLOWED_UNDER_LOCKS = r"TRUNCATE |ALTER TABLE .* DISABLE KEYS$"
+_WITHOUT_TABLE_PRIVILEGES = ("creator", "changer", "on_tables", "on_columns")
 _WITHOUT_EFFECT = r"ANALYZE |REPAIR |CREATE .*\bEVENT .* AT '2001-"
-#: The comments with which a grant or a definer may count as unreadable.
+#: The comments with which a definer may count as unreadable.
 _UNCERTAIN_COMMENTS = ("control character", "other version", "nested")
 #: A definer without a host can be a role, and is not removed.
 _FOREIGN_DEFINER = re.compile("|".join(re.escape(clause) for clause in FOREIGN_DEFINERS if "@" in clause))
@@ -39,8 +43,6 @@ def find_permitted_failure(case, error, series):
     """
     if case.session == LIMIT and error in _LIMIT_ERRORS[case.session_statement.split()[1]]:
         return "the session's limit"
-    if error == _DEADLOCK and case.statement.startswith("OPTIMIZE LOCAL ") and case.way in PROGRAM_WAYS:
-        return "OPTIMIZE LOCAL in a stored program"
     if error == _NOT_LOCKED and " AS a " in case.session_statement and case.statement.startswith("DROP TABLE "):
         return "DROP TABLE of a table that is locked under an alias"
     if error != _REFUSAL:
@@ -54,24 +56,26 @@ def find_permitted_failure(case, error, series):
         return "a partitioned CREATE TABLE ... SELECT"
     if _names_temporary_table(case) and re.match(_REFUSED_ON_TEMPORARY_TABLE, case.statement):
         return "a statement that names a temporary table"
-    if case.comment in _UNCERTAIN_COMMENTS and re.match(r"GRANT |REVOKE |.* DEFINER=", case.statement):
-        return "a grant or a definer with an unusual comment"
-    if case.setting.startswith("sql_log_bin") and case.way not in TOP_LEVEL_WAYS:
-        return "sql_log_bin before DDL in a prepared statement or a stored program"
+    if case.comment and case.statement.startswith("SET PASSWORD"):
+        return "SET PASSWORD with a comment"
+    if case.comment in _UNCERTAIN_COMMENTS and " DEFINER=" in case.statement:
+        return "a definer with an unusual comment"
     if GALERA_COMMENT in case.text:
         return "a comment that only the receiving member would run"
     if case.sql_mode and case.setting.startswith("sql_mode"):
         return "SET STATEMENT changes the SQL mode in which the statement is parsed"
     if case.session == READ_ONLY and re.match(_WITHOUT_EFFECT, case.statement):
         return "a statement without an effect on a read-only member"
-    if case.session == LOCK and re.match(r"ALTER TABLE \S+ (ANALYZE|OPTIMIZE|REPAIR|CHECK) PARTITION", case.statement):
-        return "a table that is not locked, which a standalone server reports in its result"
+    if case.session == LOCK and not re.match(_ALLOWED_UNDER_LOCKS, case.statement):
+        return "DDL under LOCK TABLES"
+    if case.account in _WITHOUT_TABLE_PRIVILEGES and re.match(r"ALTER TABLE .* (RENAME|REFERENCES) ", case.statement):
+        return "RENAME without CREATE and INSERT, or a foreign key without SELECT"
     if case.account == "on_columns" and re.match(r"(CREATE|ALTER) .*\bVIEW ", case.statement):
         return "a view of a column without SELECT"
     if case.has_role_as_definer and re.match(r"(CREATE|ALTER) .*\bVIEW ", case.statement):
         return "a view without a definer"
-    if case.comment == "executable" and case.way in BLOCK_WAYS:
-        return "one end of an executable comment in BEGIN NOT ATOMIC"
+    if case.comment and case.way in BLOCK_WAYS and re.search(r"/\*M?!|\*/\*", case.text):
+        return "an executable comment in BEGIN NOT ATOMIC"
     return None
 
 
@@ -98,8 +102,6 @@ def reference_script(case):
         text = _FOREIGN_DEFINER.sub("DEFINER=CURRENT_USER", text)
     # The member runs this comment, and refuses it only if the statement is to be replicated.
     text = text.replace(GALERA_COMMENT, "/*!")
-    if re.match(r"ALTER (SQL SECURITY \w+ )?VIEW ", case.statement):
-        text = text.replace("ALTER", "ALTER DEFINER=CURRENT_USER", 1)
     return case.script(text)
 
 
