@@ -199,6 +199,17 @@ def test_a_replay_of_the_writers_log_has_a_change_from_a_session_with_two_phase_
         assert_loaded(copies.replay(writer), {"t": ([], (1, 7))})
 
 
+def test_a_standby_applies_a_sequence_change_from_a_session_with_minimal_row_images(servers, series):
+    with running_copies(servers, series) as copies:
+        (source,) = copies.start_cluster("source", "writer")
+        (replica,) = copies.start_cluster("standby", "replica", is_standby=True)
+        copies.replicate(replica, source)
+        for statement in ("CREATE SEQUENCE numbers NOCACHE", "SET binlog_row_image = MINIMAL", "DO NEXTVAL(numbers)"):
+            source.rows(statement)
+        copies.catch_up()
+        assert replica.rows("SELECT next_not_cached_value FROM numbers") == [(2,)]
+
+
 def test_generated_sessions_give_every_copy_the_contents_of_a_standalone_server(servers, series):
     report = search_copies(
         servers,

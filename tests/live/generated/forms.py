@@ -298,8 +298,8 @@ COPY_FORMS = {
         ["CREATE OR REPLACE TABLE <new:1> (id INT PRIMARY KEY DEFAULT NEXTVAL(q1), n INT)", "INSERT INTO <new:1> (n) VALUES (<i>)"],
         ["CREATE OR REPLACE TRIGGER g3 BEFORE INSERT ON <t:1> FOR EACH ROW SET NEW.n = NEXTVAL(q1)", "INSERT INTO <t:1> (id) VALUES (4<i>)"],
         *[[
-            "CREATE SEQUENCE IF NOT EXISTS committed NOCACHE", "CREATE TABLE IF NOT EXISTS numbered (id INT PRIMARY KEY)",
-            "CREATE FUNCTION IF NOT EXISTS number() RETURNS INT BEGIN INSERT INTO numbered VALUES (NEXTVAL(committed)); RETURN 1; END",
+            "CREATE SEQUENCE IF NOT EXISTS committed NOCACHE", "CREATE TABLE IF NOT EXISTS numbered (id INT PRIMARY KEY DEFAULT 0)",
+            "CREATE FUNCTION IF NOT EXISTS add_number() RETURNS INT BEGIN INSERT INTO numbered VALUES (NEXTVAL(committed)); RETURN 1; END",
             "<sequence_user>", "<sequence_write>", "COMMIT",
         ]] * 3,
         ["CREATE OR REPLACE TABLE <new:1> <table>", "<fill_new>"],
@@ -309,10 +309,10 @@ COPY_FORMS = {
     # With each of these, the server would not log the value of a default.
     "sequence_user": [
         "CREATE TABLE IF NOT EXISTS below (id INT PRIMARY KEY REFERENCES numbered (id))",
-        "CREATE OR REPLACE TRIGGER numbering BEFORE INSERT ON numbered FOR EACH ROW SET NEW.id = NEXTVAL(committed)",
+        "CREATE OR REPLACE TRIGGER numbering BEFORE INSERT ON numbered FOR EACH ROW IF NEW.id = 0 THEN SET NEW.id = NEXTVAL(committed); END IF",
         "ALTER TABLE numbered ALTER id SET DEFAULT NEXTVAL(committed)",
     ],
-    "sequence_write": ["INSERT INTO numbered VALUES (NEXTVAL(committed))", "DO number()", "REPLACE INTO numbered VALUES (DEFAULT)"],
+    "sequence_write": ["INSERT INTO numbered VALUES (NEXTVAL(committed))", "DO add_number()", "REPLACE INTO numbered VALUES (DEFAULT)"],
     "plain_table": [f"(id INT <primary>, {COLUMNS})"],
     "primary": ["PRIMARY KEY", "PRIMARY KEY", "NOT NULL"],
     "storage": ["STORED", "STORED", "VIRTUAL"],

@@ -24,7 +24,7 @@ int schedule_differs(char *text, long length)
 {
   query q = query_of(text, length);
   statement s = read_statement(&q, text);
-  return has_member_schedule(&q, &s, is(s.verb, "ALTER"));
+  return has_member_schedule(&q, &s);
 }
 
 int is_refused_select(char *text, long length)

@@ -75,19 +75,12 @@ def test_only_a_new_columns_default_can_give_different_rows(analyse, clauses, ef
         ("AT '2030-01-01 00:00:00'", False),
         ("AT NOW() + INTERVAL 1 DAY COMMENT 'RAND()'", False),
         ("EVERY @days DAY", True),
-        ("EVERY days DAY", True),
-        ("AT DATE_ADD(start, INTERVAL 1 DAY)", True),
         ("AT NOW() + INTERVAL RAND() * 60 SECOND", True),
     ],
 )
 def test_only_an_events_schedule_must_be_the_same_on_all_members(analyse, schedule, differs):
-    """The driver takes ALTER EVENT for a statement of a stored program."""
     statement = f"ALTER DEFINER=user@host EVENT e ON SCHEDULE {schedule} DO SET @x = UUID()"
     assert analyse("schedule_differs", statement) == differs
-
-
-def test_a_word_in_a_new_events_schedule_is_not_taken_for_a_variable(analyse):
-    assert not analyse("schedule_differs", "CREATE EVENT e ON SCHEDULE AT GET_FORMAT(TIMESTAMP, 'ISO') DO DO 1")
 
 
 @pytest.mark.parametrize(

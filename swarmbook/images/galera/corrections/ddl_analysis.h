@@ -195,23 +195,16 @@ static inline row_effect effect_on_rows(const query *q, const statement *s)
   return adds && has_member_default ? DIFFERENT_ROWS : effect;
 }
 
-/* In a stored program, any other word of a schedule could be a variable, unless it is a function. */
-static const char *const schedule_keywords[] = {
-  "AT", "EVERY", "STARTS", "ENDS", "INTERVAL", "CURRENT_TIMESTAMP", "CURRENT_DATE", "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE",
-  "SECOND", NULL};
-
-/* Tells whether the members would compute different times for CREATE EVENT or ALTER EVENT. */
-static inline int has_member_schedule(const query *q, const statement *s, int is_in_program)
+/* Tells whether the members would compute different times for an event. The server replaces a stored program's variables itself. */
+static inline int has_member_schedule(const query *q, const statement *s)
 {
   token last = s->object, t = after(q, last);
   while (!is_empty(t) && !is(t, "DO") && !(is(last, "ON") && is(t, "SCHEDULE"))) last = t, t = after(q, t);
   if (!is(t, "SCHEDULE")) return 0;
   for (last = t, t = after(q, t); !ends_statement(t); last = t, t = after(q, t))
   {
-    int is_word = is_name(t) && *t.start != '\'' && !is_digit(*t.start);
     if (IS_ANY(t, "DO", "ON", "RENAME", "ENABLE", "DISABLE", "COMMENT")) break;
     if (is_member_value(q, last, t)) return 1;
-    if (is_in_program && is_word && !is_any(t, schedule_keywords) && !is(after(q, t), "(")) return 1;
   }
   return 0;
 }

@@ -2,7 +2,6 @@
 #pragma once
 #include "ddl_turns.h"
 #include "invalid_foreign_keys.h"
-#include "parser_settings.h"
 #include "unreplicated_tables.h"
 #include "zoned_columns.h"
 
@@ -128,7 +127,7 @@ static const char *find_refusal(const change *c)
     return "they ignore this session's default_storage_engine. Set it to InnoDB, or add ENGINE=InnoDB";
   if (IS_COMMAND(c, "create_table", "alter_table") && creates_unreplicated_table(c))
     return "they would not get this table's rows. Use ENGINE=InnoDB or a temporary table, or list it in mariadb_unreplicated";
-  if (is(s->object, "EVENT") && has_member_schedule(q, s, is_in_program(c)))
+  if (is(s->object, "EVENT") && has_member_schedule(q, s))
     return "each would compute its own schedule. Use constants and NOW()";
   if (IS_ANY(s->object, "TABLE", "VIEW") && has_token(q, s->object, "?"))
     return "they would not get the parameters. Put the values into the statement";

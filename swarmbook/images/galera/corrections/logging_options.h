@@ -6,6 +6,7 @@
   - With unique_checks = 0, InnoDB inserts in bulk. A statement that fails during a bulk insert also undoes the transaction's earlier
     statements, but their rows are still logged and replicated.
   - With binlog_alter_two_phase, the writer logs the end of an ALTER TABLE outside the cluster's GTID domain, so a replay would skip it.
+  - With binlog_row_image = MINIMAL, a standby can take the change of a sequence for a new definition, and stop.
   - With wsrep_OSU_method = RSU, any account could change the schema of one member alone.
   - The binary log lacks div_precision_increment. A generated column even takes it from the session that has first opened its table.
 */
@@ -30,6 +31,12 @@ static bool keep_unique_checks(void *variable, MYSQL_THD thd, enum enum_var_type
 static bool keep_one_phase(void *variable, MYSQL_THD thd, enum enum_var_type scope)
 {
   *(char *) (scope == SHOW_OPT_GLOBAL ? global_value : session_value)(variable, thd, NULL) = 0;
+  return false;
+}
+
+static bool keep_row_image(void *variable, MYSQL_THD thd, enum enum_var_type scope)
+{
+  *(unsigned long *) session_value(variable, thd, NULL) = *(unsigned long *) global_value(variable, thd, NULL);
   return false;
 }
 

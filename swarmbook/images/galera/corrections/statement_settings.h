@@ -3,11 +3,11 @@
 #include "parser_settings.h"
 
 /* In a stored program, another word could be a variable. */
-static int is_constant(token value)
+static int is_constant(const change *c, token value)
 {
   if (*value.start == '\'' || is_digit(*value.start) || is(value, ".")) return 1;
-  if (IS_ANY(value, "ON", "OFF", "TRUE", "FALSE", "NULL", "DEFAULT")) return 1;
-  return !command.is_indirect && is_name(value) && is_ascii(value) && !is_any(value, member_keywords);
+  if (IS_ANY(value, "ON", "OFF", "TRUE", "FALSE", "NULL", "DEFAULT", "KEEP")) return 1;
+  return !is_in_program(c) && is_name(value) && is_ascii(value) && !is_any(value, member_keywords);
 }
 
 /* Returns the reason for refusing a statement, or NULL. */
@@ -18,7 +18,7 @@ static const char *check_statement_settings(const change *c)
   if (contains(settings, "max_session_mem_used") || contains(settings, "max_tmp_session_space_usage"))
     return "only some of them might reach this limit. Remove it from SET STATEMENT";
   for (token t = s->first_setting; t.start < settings.end; t = after(&c->q, t))
-    if (!IS_ANY(t, "=", ",") && !is_constant(t) && !(is_name(t) && is(after(&c->q, t), "=")))
+    if (!IS_ANY(t, "=", ",") && !is_constant(c, t) && !(is_name(t) && is(after(&c->q, t), "=")))
       return "they cannot compute the values of SET STATEMENT. Use numbers and quoted strings";
   return NULL;
 }

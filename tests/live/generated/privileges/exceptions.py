@@ -2,13 +2,14 @@
 
 import re
 
-from .cases import BLOCK_WAYS, LIMIT, LOCK, READ_ONLY, TEMPORARY, TOP_LEVEL_WAYS
+from .cases import BLOCK_WAYS, LIMIT, LOCK, PROGRAM_WAYS, READ_ONLY, TEMPORARY, TOP_LEVEL_WAYS
 from .comments import GALERA_COMMENT
 from .forms import FOREIGN_DEFINERS
 
 _REFUSAL = 1180
 #: The errors of a statement that exceeds a limit, by the limit's variable.
 _LIMIT_ERRORS = {"max_statement_time": (1969, 1213, 1210, 1317), "max_session_mem_used": (1290, 1213, 1210, 1317)}
+_DEADLOCK = 1213
 _NOT_LOCKED = 1100
 #: "Refused statements" in docs/schema.md, as far as the grammar has them and a standalone server can allow them.
 _REFUSED = {
@@ -43,6 +44,8 @@ def find_permitted_failure(case, error, series):
     """
     if case.session == LIMIT and error in _LIMIT_ERRORS[case.session_statement.split()[1]]:
         return "the session's limit"
+    if error == _DEADLOCK and case.statement.startswith("OPTIMIZE LOCAL ") and case.way in PROGRAM_WAYS:
+        return "OPTIMIZE LOCAL in a stored program"
     if error == _NOT_LOCKED and " AS a " in case.session_statement and case.statement.startswith("DROP TABLE "):
         return "DROP TABLE of a table that is locked under an alias"
     if error != _REFUSAL:
@@ -60,6 +63,8 @@ def find_permitted_failure(case, error, series):
         return "SET PASSWORD with a comment"
     if case.comment in _UNCERTAIN_COMMENTS and " DEFINER=" in case.statement:
         return "a definer with an unusual comment"
+    if "RSU" in case.setting and case.way in PROGRAM_WAYS:
+        return "a word that could be a variable, in SET STATEMENT"
     if GALERA_COMMENT in case.text:
         return "a comment that only the receiving member would run"
     if case.sql_mode and case.setting.startswith("sql_mode"):
