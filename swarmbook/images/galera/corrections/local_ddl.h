@@ -52,7 +52,7 @@ static const char *check_selected_table(MYSQL_THD thd, const struct mysql_event_
   if (storage.is_partitioned && MYSQL_VERSION_ID < 110000)
     return "this version does not replicate CREATE ... SELECT for a partitioned table. Use CREATE TABLE, and then INSERT ... SELECT";
   if (!sends_utf8(thd) || has_mode(thd, MODES_THAT_OMIT_OPTIONS))
-    return "they would get another definition in this character set or sql_mode. Use CREATE TABLE, and then INSERT ... SELECT";
+    return "they would get another definition in this character set or sql_mode. Use SET NAMES utf8mb4, or CREATE TABLE and INSERT ... SELECT";
   return NULL;
 }
 
