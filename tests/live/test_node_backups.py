@@ -1,6 +1,7 @@
 """The default cluster's backups on its own nodes, from a computer without restic."""
 
 import os
+import re
 
 import pytest
 
@@ -17,7 +18,7 @@ CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY, a INT, b INT, own INT, p
 CREATE TRIGGER logged AFTER INSERT ON orders FOR EACH ROW INSERT INTO log /* kept; */ VALUES (NEW.id);
 INSERT INTO parent VALUES (1), (2); INSERT INTO orders (a, price) VALUES (1, 1.2345678), (2, 3), (2, 4), (1, 5);
 DELETE FROM orders WHERE id = 4"""
-SHOP = """CREATE DATABASE shop CHARACTER SET latin1; USE shop; CREATE SEQUENCE ids NOCACHE;
+SHOP = """SET foreign_key_checks = 0; CREATE DATABASE shop CHARACTER SET latin1; USE shop; CREATE SEQUENCE ids NOCACHE;
 CREATE TABLE a (id INT AUTO_INCREMENT PRIMARY KEY, t TEXT);
 SET foreign_key_checks = 0; CREATE TABLE numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(ids)); SET foreign_key_checks = 1;
 CREATE TABLE `b c` (id INT PRIMARY KEY, a INT, FOREIGN KEY (a) REFERENCES a (id)) WITH SYSTEM VERSIONING;
@@ -79,6 +80,27 @@ def test_a_dropped_table_comes_back_while_a_node_is_off(lab, without_restic):
     lab.book("run").expect(0)
 
 
+def test_a_repeated_restore_keeps_the_triggers_although_the_nodes_lack_the_pinned_image(lab):
+    lab.ensure_built()
+    sql(lab, "CREATE TABLE p (id INT PRIMARY KEY); CREATE TABLE c (id INT PRIMARY KEY REFERENCES p (id))")
+    sql(lab, "CREATE TRIGGER kept BEFORE INSERT ON c FOR EACH ROW DO 1; DROP TABLE c, p")
+    # A restore that is killed before its rename leaves these objects.
+    unfinished = "swarmbook_restoring_0123456789abcdef"
+    sql(lab, f"CREATE TABLE {unfinished} (id INT); CREATE TRIGGER kept BEFORE INSERT ON {unfinished} FOR EACH ROW DO 1")
+    # `images --refresh` pins an image that no node has yet.
+    pins = lab.folder / "images.json"
+    original = pins.read_text()
+    pins.write_text(re.sub(r"(galera:\w+-)\w+", r"\g<1>000000000000", original))
+    try:
+        lab.book("restore", "--only", "app.c", "--into", "app").expect(0, "--only app.p --into app", "DROP TABLE")
+    finally:
+        pins.write_text(original)
+    triggers = "SELECT EVENT_OBJECT_TABLE AS t FROM information_schema.TRIGGERS WHERE TRIGGER_NAME = 'kept'"
+    assert sql(lab, triggers) == ["t", "c"]
+    lab.book("restore", "--only", "app", "--into", "app").expect(2, "one by one")
+    sql(lab, "DROP TABLE c")
+
+
 def test_a_dropped_database_comes_back_and_overwrites_nothing(lab, without_restic):
     lab.ensure_built()
     sql(lab, SHOP, "--root")
@@ -127,11 +149,12 @@ def test_a_commit_just_before_the_members_stop_is_not_discarded(lab):
     manager.sh("docker service rm $(docker service ls -qf name=galera_backup)")
     until(lambda: not any(lab.machine(node).sh("docker ps -qf name=galera_backup") for node in NODES))
     sql(lab, "CREATE TABLE unarchived (id INT PRIMARY KEY); INSERT INTO unarchived VALUES (8)")
-    manager.sh("docker service rm galera_n1 galera_n2 galera_n3")
+    # A restore that is killed while it stops the members leaves this state.
+    manager.sh("docker service scale --detach galera_n1=0 galera_n2=0 galera_n3=0")
     until(lambda: not any(lab.machine(node).sh("docker ps -qf name=galera_n") for node in NODES))
-    lab.book("restore", "--yes").expect(2, "their data was not changed", "swarmbook recover")
-    lab.book("recover").expect(0)
-    lab.book("run", "--only", "11").expect(0)
+    lab.book("restore", "--yes").expect(2, "their data was not changed")
+    until(lambda: lab.book("sql", "DO 1").code == 0, pause=2)
+    lab.book("run", "--from", "07").expect(0)
     assert sql(lab, "SELECT id FROM unarchived") == ["id", "8"]
 
 

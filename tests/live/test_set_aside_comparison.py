@@ -159,7 +159,7 @@ def scene(eviction, docker_engine, tmp_path, monkeypatch):
         volumes={str(folder / "data"): {"bind": "/data"}},
     )
     monkeypatch.setattr(comparison, "ask_agents", lambda *_, **__: {"sw1": AgentStatus(member.id, reader=True)})
-    monkeypatch.setattr(comparison, "deployed_image", lambda *_: image)
+    monkeypatch.setattr(comparison, "member_image_on", lambda *_: image)
     monkeypatch.setattr(comparison, "lock_nodes", lambda book, purpose: book.looking())
     monkeypatch.setattr(copy, "_MIN_FREE_FRACTION", 0)
     try:
@@ -195,7 +195,7 @@ def test_the_row_is_found_without_binary_logs(scene):
 def test_a_directory_of_an_earlier_series_is_read_completely(scene, monkeypatch):
     newest = Params(mariadb_corrections=scene.params.mariadb_corrections)
     image, _ = ensure_image(ensure_engine(), recipe_of(newest, "galera"))
-    monkeypatch.setattr(comparison, "deployed_image", lambda *_: image)
+    monkeypatch.setattr(comparison, "member_image_on", lambda *_: image)
     scene.compare()
     assert len(scene.rows(DIRECTORY_ROWS_FILE)) == len(scene.rows(CLUSTER_ROWS_FILE)) == 1
 

@@ -58,6 +58,11 @@ def end_of_archives(listings: Listings, owner: str, committed: int = 0) -> tuple
     The history must have :func:`current_coverages`. ``committed`` is the members' last transaction number, if known.
     """
     coverages = current_coverages(listings, owner)
+    # Under writes, any location can be ahead by chance. That includes the writer's, whose backup may be from before a
+    # takeover or an upgrade. So of those that have every commit, use only the one with the newest backup.
+    if complete := [name for name, coverage in coverages.items() if committed and coverage.last >= committed]:
+        newest = max(complete, key=lambda name: (coverages[name].base.time, name))
+        coverages = {newest: coverages[newest]}
     name = furthest(coverages)
     best = coverages[name]
     end = end_of_archive(listings[name].snapshots, listings[name].segments, owner)

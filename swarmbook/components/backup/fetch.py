@@ -52,16 +52,19 @@ def require_free_space(free: dict[str, int], snapshot: Snapshot, replaced: dict[
         )
 
 
-def require_series(series: str, snapshot: Snapshot, repository: str) -> None:
+def require_series(series: str, snapshot: Snapshot, repository: str, *, is_part: bool = False) -> None:
     """Raise UsageError if the snapshot is from another MariaDB series, which mariadb-backup cannot prepare."""
     if snapshot.series and snapshot.series != series:
+        advice = f"set mariadb_version: '{snapshot.series}' and repeat the command; to upgrade afterwards, run again with '{series}'"
+        if is_part:  # The members' image reads the backup.
+            advice = f"restore from backup_repository into a new cluster with mariadb_version: '{snapshot.series}', and copy the tables with mariadb-dump"
         raise UsageError(
             f"the snapshot {snapshot.short_id} was taken with MariaDB {snapshot.series} and cannot be restored with "
             f"{series}; nothing was changed",
             where=repository,
             wanted=f"a snapshot of MariaDB {series}, or mariadb_version: '{snapshot.series}'",
             seen=f"mariadb_version: '{series}'",
-            next=f"set mariadb_version: '{snapshot.series}' and repeat the command; to upgrade afterwards, run again with '{series}'",
+            next=advice,
             code=Code.SNAPSHOT_OF_ANOTHER_SERIES,
         )
 

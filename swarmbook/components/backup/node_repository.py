@@ -5,6 +5,7 @@ import queue
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
@@ -13,7 +14,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup.node_storage import NODE_REPOSITORY
 from swarmbook.components.backup.restic import Restic
 from swarmbook.components.backup.services import repository_folder
-from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.images.delivery import member_image_on
 from swarmbook.ssh.channel import CommandStreams, Output, Sink
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.compression import COMPRESS, decompressing_sink
@@ -38,7 +39,11 @@ class NodeRepository(Restic):
         self._folder = repository_folder(book.params)
         super().__init__(f"{node}:{self._folder}", password, book.params.backup_timeout)
         self._host = book.fleet[node]
-        self._image = deployed_image(book, "galera")
+        self._book = book
+
+    @cached_property
+    def _image(self) -> str:
+        return member_image_on(self._book, self._host.name)
 
     def stream(self, name: str, file: str, stall_s: float | None = None) -> Iterator[bytes]:
         chunks: queue.Queue[bytes] = queue.Queue(maxsize=16)

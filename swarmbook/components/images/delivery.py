@@ -17,13 +17,14 @@ from swarmbook.docker.types import docker_architecture
 from swarmbook.images import Recipe, ensure_image, find_image, has_verified_image
 from swarmbook.images.builder import foreign_architecture
 from swarmbook.images.contents import image_sbom
+from swarmbook.images.labels import LABEL, PREFIX
 from swarmbook.images.pins import REQUIRED_IMAGES, current_tag, pin, pinned_tag, recipe_of, with_deployed_version
 from swarmbook.images.releases import require_release_server
 from swarmbook.model.deployed import Material, MaterialKind, parse_deployed_software
 from swarmbook.params.lab_machines import uses_lab_machines
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
-from swarmbook.ssh.probe import Probe, number, word
+from swarmbook.ssh.probe import Facts, Probe, number, word
 
 #: The tags of images that are sent in one archive, so that their shared layers are sent once.
 _Archive = tuple[str, ...]
@@ -52,6 +53,31 @@ def deployed_image(book: Book, name: str) -> str:
     be opened with parameters that differ from the deployed ones.
     """
     return current_tag(book.cluster.folder, name) or image_of(book, name)
+
+
+def member_image_on(book: Book, node: str) -> str:
+    """Return a MariaDB image that a node has, for a temporary container.
+
+    The pinned image is missing between a refresh or a failed upgrade and the next run, so the node's containers decide.
+    """
+    pinned = deployed_image(book, "galera")
+    return book.fleet[node].ask(_substitute_image_probe(pinned), quiet=True) or pinned
+
+
+def _substitute_image_probe(tag: str) -> Probe[str]:
+    """Build a probe for the image of a node's newest MariaDB container. The result is empty if the node has ``tag``."""
+    script = sh(
+        "docker image inspect @{tag} >/dev/null 2>&1 ||\n"
+        "docker ps --all --filter @{label} --format '{{.Image}}' | sed -n 's/.*galera://p' | head -n 1 | as version",
+        tag=tag,
+        label=f"label={LABEL}=galera",
+    )
+
+    def read(facts: Facts) -> str:
+        version = word("".join(facts.get("version", ())))
+        return version and f"{PREFIX}galera:{version}"
+
+    return Probe(script, read)
 
 
 def missing_images(engines: Mapping[str, Engine], required: Mapping[str, Iterable[str]]) -> dict[str, tuple[str, ...]]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from swarmbook.components.backup.server_options import SMALL_ADDRESS_SPACE, TEMPORARY_SERVER_OPTIONS
 from swarmbook.components.galera.option_files import temporary_server_script
-from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.images.delivery import member_image_on
 from swarmbook.components.sql.schema import Definition, SchemaObject, in_creation_order, user_databases
 from swarmbook.components.sql.server import Server, SqlFailed, connect_through_pipe
 from swarmbook.components.sql.statements import Statement, quote
@@ -122,7 +122,14 @@ def start_standalone(
         tries=10 * params.wait_timeout,
     )
     storage = "--tmpfs=/tmp" if in_memory else "--volume=/tmp"
-    start = [*_DOCKER_RUN.split(), storage, f"--name={container}", deployed_image(target.book, "galera"), "-c", script]
+    start = [
+        *_DOCKER_RUN.split(),
+        storage,
+        f"--name={container}",
+        member_image_on(target.book, target.node),
+        "-c",
+        script,
+    ]
     with connect_through_pipe(target.book.fleet[target.node], start, SERVER_NAME, timeout_s, user="mysql") as admin:
         target.server.reset_session()
         yield Standalone(container, admin)

@@ -20,7 +20,7 @@ from swarmbook.components.backup.restic import Contents
 from swarmbook.components.backup.source import choose_backup_source
 from swarmbook.components.backup.temporary_server import SOCKET, start_server
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.images.delivery import deployed_image, member_image_on
 from swarmbook.components.sql.server import Server, SqlFailed, connect_through_pipe
 from swarmbook.components.sql.target import open_target
 from swarmbook.model.checks import Check, CheckTable
@@ -87,7 +87,7 @@ def load_trial(book: Book, state: PendingWork) -> Trial | None:
 def _restored_server(book: Book, node: str, snapshot: Snapshot) -> Iterator[tuple[Server, Server]]:
     """Yield a session for swarmbook's queries, and another for the script."""
     host = book.fleet[node]
-    image = deployed_image(book, "galera")
+    image = member_image_on(book, node)
     folder = f"{data_folder(book.params)}/{_FOLDER}"
     try:
         fetch(book, repository_of(book), node, snapshot=snapshot, image=image, name=_CONTAINER, folder=folder)

@@ -35,7 +35,7 @@ from swarmbook.components.backup.table_checks import TableReport, table_report_p
 from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import ask_agents, writer_among
 from swarmbook.components.galera.data import data_folder
-from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.images.delivery import member_image_on
 from swarmbook.model.checks import Check, Table, equal
 from swarmbook.model.pitr import Coverage, Refusal, RestorePlan, coverage_of
 from swarmbook.model.snapshots import Snapshot, select_snapshot
@@ -110,7 +110,7 @@ def prove(book: Book) -> Table | list[Check]:
     member = agents[node].container
     before = host.ask(member_position_probe(member, folder))
     require_free_space({node: before.free}, snapshot, {})
-    image = deployed_image(book, "galera")
+    image = member_image_on(book, node)
     work = f"{folder}/{_FOLDER}"
     purpose = f"{book.phase}: trial"
     with book.cluster.lock(purpose), lock_nodes(book, purpose), _publishing_failure(book, node):

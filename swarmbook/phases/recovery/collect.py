@@ -11,7 +11,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup.last_transaction import last_transaction_command
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import docker_ps_command, service_name
-from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.images.delivery import member_image_on
 from swarmbook.params import Params
 from swarmbook.phases.recovery.decide import MemberState, Position, decide
 from swarmbook.phases.recovery.probe import member_state_probe, parse_recovered_position
@@ -78,7 +78,7 @@ def collect_states(
 
     def read_innodb(host: Host) -> Position | None:
         with contextlib.suppress(HostUnreachable):  # Ignore an unreachable node here, because the next poll reports it.
-            return host.ask(innodb_position_probe(params, host.name, deployed_image(book, "galera")), quiet=True)
+            return host.ask(innodb_position_probe(params, host.name, member_image_on(book, host.name)), quiet=True)
         return None
 
     def poll() -> tuple[bool, str]:

@@ -2,14 +2,17 @@
 
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
+from swarmbook.base.errors import UsageError
 from swarmbook.book.book import Book
 from swarmbook.components.backup import choice
 from swarmbook.components.backup.binlog import Statement
-from swarmbook.components.backup.finding import find_statements, segments_in
+from swarmbook.components.backup.finding import ArchivedStatement, dropped_by, find_statements, segments_in
 from swarmbook.components.backup.locations import Locations
+from swarmbook.model.pitr import format_time
 from swarmbook.params import Params
+from swarmbook.phases.restore.table_return import TEMPORARY_PREFIX
 
 _EXISTS_QUERY = (
     "SELECT 1 AS found FROM information_schema.tables WHERE BINARY CONCAT(table_schema, '.', table_name) = %s "
@@ -47,7 +50,7 @@ def may_remove(statement: Statement, name: str) -> bool:
     text = statement.text
 
     def mentions(word: str) -> bool:
-        return re.search(rf"(?<![\w$]){re.escape(word)}(?![\w$])", text, re.I) is not None
+        return re.search(rf"(?<![\w$-]){re.escape(word)}(?![\w$]|-\w)", text, re.I) is not None
 
     parts = name.split(".")
     for count in range(1, len(parts) + 1):
@@ -61,11 +64,35 @@ def may_remove(statement: Statement, name: str) -> bool:
     return False
 
 
-def points_before_removal(locations: Locations, owner: str, name: str) -> Iterator[str]:
-    """Yield the targets just before the statements that may have removed an object, newest first."""
+def removals(locations: Locations, owner: str, name: str) -> Iterator[ArchivedStatement]:
+    """Yield the statements that may have removed an object, newest first. See :func:`unambiguous_removals`."""
     histories = {coverage.base.history for coverage in choice.current_coverages(locations.listings, owner).values()}
     segments = {
         segment: restic for segment, restic in segments_in(locations, owner).items() if segment.history in histories
     }
-    for statement in find_statements(segments, lambda statement: may_remove(statement, name), sys.maxsize):
-        yield statement.before
+
+    def is_relevant(statement: Statement) -> bool:
+        return may_remove(statement, name) or _drops_table_of(dropped_by(statement), name)
+
+    return unambiguous_removals(find_statements(segments, is_relevant, sys.maxsize), name)
+
+
+def unambiguous_removals(statements: Iterable[ArchivedStatement], name: str) -> Iterator[ArchivedStatement]:
+    """Yield the statements, which come newest first, up to one that drops a single table of the database ``name``.
+
+    Raises:
+        UsageError: That statement is reached. An earlier ``DROP DATABASE`` would give the table's outdated rows.
+    """
+    for statement in statements:
+        if _drops_table_of(statement.dropped, name):
+            raise UsageError(
+                f"tables of {name} were dropped one by one, so the point to restore is unclear; nothing was changed",
+                seen=f"{format_time(statement.started)}: {statement.statement}",
+                next="name one table with --only; or repeat the restore with --to and the point before the first drop, "
+                "which this command lists: swarmbook find-statement PARAMS DROP",
+            )
+        yield statement
+
+
+def _drops_table_of(dropped: Iterable[tuple[str, str]], name: str) -> bool:
+    return any(database == name and table and not table.startswith(TEMPORARY_PREFIX) for database, table in dropped)

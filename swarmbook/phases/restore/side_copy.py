@@ -17,14 +17,15 @@ from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
-from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.images.delivery import member_image_on
 from swarmbook.components.sql.replacements import record_replacement, whole_database
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.target import open_target
 from swarmbook.model.change import Action, Change, Todo
 from swarmbook.model.checks import Check, equal
+from swarmbook.model.pitr import format_time
 from swarmbook.params import Params
-from swarmbook.phases.restore.dropped import is_dropped, is_in_place, object_exists, points_before_removal
+from swarmbook.phases.restore.dropped import is_dropped, is_in_place, object_exists, removals
 from swarmbook.phases.restore.probe import data_directory_probe
 from swarmbook.phases.restore.source import RestoreSource, find_source, names_no_point, restored_owner
 from swarmbook.phases.restore.table_copy import Database, copy_tables, lost_defaults
@@ -147,9 +148,10 @@ def _sources(book: Book) -> Iterator[RestoreSource]:
     locations = list_locations(book, owner, None)
     locations.require_complete()
     is_found = False
-    for target in points_before_removal(locations, owner, params.restore_only):
+    for statement in removals(locations, owner, params.restore_only):
         is_found = True
-        yield find_source(book, locations, target)
+        reason = f"before `{statement.statement}` at {format_time(statement.started)}"
+        yield replace(find_source(book, locations, statement.before), reason=reason)
     if not is_found:
         if object_exists(book):
             raise _exists_error(f"the database {params.restore_only}")
@@ -167,12 +169,14 @@ def _exists_error(name: str) -> UsageError:
     return UsageError(
         f"{name} already exists; nothing was changed",
         where="restore_into",
-        next="choose a new database, and repeat the restore with --into NAME; to undo a change of rows, also give --to TIME",
+        next="repeat the restore with --into NEW_DATABASE and --to POINT; to find the point before a DROP, TRUNCATE or "
+        "DELETE: swarmbook find-statement PARAMS TEXT",
     )
 
 
 def _describe(source: RestoreSource) -> str:
-    return " up to ".join(filter(None, [f"snapshot {source.snapshot.short_id}", source.target]))
+    point = " up to ".join(filter(None, [f"snapshot {source.snapshot.short_id}", source.target]))
+    return f"{point}, {source.reason}" if source.reason else point
 
 
 def _comment(book: Book, node: str) -> str | None:
@@ -184,7 +188,7 @@ def _restore(book: Book, seen: _CopyState) -> _CopyState:
     params = book.params
     host = book.fleet[seen.node]
     source = seen.source
-    image = deployed_image(book, "galera")
+    image = member_image_on(book, seen.node)
     folder = f"{data_folder(params)}/{COPY_FOLDER}"
     try:
         host.run(cleanup_command(_SERVER, folder), check=False)  # a killed restore leaves its server running
@@ -244,8 +248,12 @@ def _load_in_place(book: Book, seen: _CopyState, source: Database, target: Datab
         record_replacement(cluster, [SchemaObject(target.name, table) if table else whole_database(target.name)])
     if seen.comment is None:
         target.query(f"CREATE DATABASE IF NOT EXISTS `{target.name}` COLLATE {source.collation()}//")
+    collation = target.collation()
     findings = return_objects(source, target, table)
-    if not table and (collation := target.collation()) != source.collation():
+    # The dump of a stored program can set the database's collation to the backup's.
+    if target.collation() != collation:
+        target.query(f"ALTER DATABASE `{target.name}` COLLATE {collation}//")
+    if not table and collation != source.collation():
         findings.append(
             Check(seen.node, "WARNING: the existing database's collation", source.collation(), collation, ok=True)
         )

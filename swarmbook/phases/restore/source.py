@@ -17,6 +17,7 @@ from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.components.galera.replication_source import Source as StandbySource
 from swarmbook.components.galera.replication_source import source_of
 from swarmbook.model.archive import Segment
+from swarmbook.model.phases import PhaseId
 from swarmbook.model.pitr import LATEST, Obstacle, RecoveryTarget, Refusal, RestorePlan, parse_target, plan_restore
 from swarmbook.model.snapshots import Snapshot, select_snapshot
 from swarmbook.phases.restore.install import restore_marker
@@ -34,12 +35,16 @@ _NEAREST_LABELS = {
 
 @dataclass(frozen=True)
 class RestoreSource:
-    """A backup, and the logs to replay on it. ``target`` is empty if there are none."""
+    """A backup, and the logs to replay on it. ``target`` is empty if there are none.
+
+    ``reason`` describes the statement before which the target stops, if a search has chosen the target.
+    """
 
     repository: Restic
     snapshot: Snapshot
     target: str = ""
     replay_plan: RestorePlan | None = None
+    reason: str = ""
 
     @property
     def marker(self) -> str:
@@ -111,7 +116,8 @@ def find_source(book: Book, locations: Locations | None = None, target: str = ""
             next="to use another cluster's snapshot, repeat the restore with --of CLUSTER",
             code=Code.SNAPSHOT_OF_ANOTHER,
         )
-    require_series(params.mariadb_version, source.snapshot, source.repository.repository)
+    is_part = book.phase == PhaseId.RESTORE_COPY
+    require_series(params.mariadb_version, source.snapshot, source.repository.repository, is_part=is_part)
     return source
 
 

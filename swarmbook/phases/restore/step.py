@@ -50,12 +50,19 @@ class RestoreState:
         directories: The members' data folders by node, in the order of the parameters.
         services: The full names of the members' services.
         without_image: The nodes that lack the members' image.
+        is_stopped: Every service is scaled to zero, as after an interrupted restore.
     """
 
     directories: Mapping[str, DataDirectory]
     source: RestoreSource
     services: tuple[str, ...] = ()
     without_image: tuple[str, ...] = ()
+    is_stopped: bool = False
+
+    @property
+    def may_commit(self) -> bool:
+        """Whether members may be running on existing data."""
+        return not self.is_stopped and any(directory.data for directory in self.directories.values())
 
     @property
     def restore_node(self) -> str:
@@ -107,7 +114,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
     def observe(self, book: Book) -> RestoreState:
         require_swarm(book)
         seen = self._observe_nodes(book, find_source(book))
-        if seen.services and any(directory.data for directory in seen.directories.values()):
+        if seen.may_commit:
             require_no_later_commits(book, seen.source)
         return seen
 
@@ -122,8 +129,9 @@ class Restore(Step[RestoreState, DesiredRestore]):
         directories = book.fleet.each(lambda host: host.ask(data_directory_probe(params, host.name)), members)
         _require_skipped_members_gone(book, members)
         specs = stack.spec_hashes(book.engine(manager), params.mariadb_cluster_name)
-        # Check only before the members are removed, so that an interrupted restore can always be finished.
-        if specs:
+        is_stopped = not any(specs.values())
+        # Check only before the members are stopped, so that an interrupted restore can always be finished.
+        if not is_stopped:
             _require_connection_to_restored_source(book)
         without_image = nodes_without_image(book.engines(members), image_of(book, "galera"))
         return RestoreState(
@@ -131,6 +139,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
             directories=directories,
             services=tuple(service_name(params, node) for node in specs),
             without_image=tuple(without_image),
+            is_stopped=is_stopped,
         )
 
     def _conclude(self, book: Book) -> None:
@@ -221,11 +230,7 @@ class Restore(Step[RestoreState, DesiredRestore]):
                 )
             services = [change.service for change in todo.take(Action.REMOVE_MEMBER)]
             try:
-                if services and any(directory.data for directory in seen.directories.values()):
-                    require_no_later_commits(book, source)
-                _stop_members(book, services, list(seen.directories))
-                if seen.used_nodes and keeps_every_commit(book):
-                    require_no_commits_in_logs(book, source, seen.used_nodes)
+                _remove_members(book, seen, services)
             except UsageError:
                 book.fleet[seen.restore_node].run(cleanup_command(_CONTAINER, f"{wanted.folder}/{RESTORE_FOLDER}"))
                 raise
@@ -330,15 +335,35 @@ def _is_restore_complete(seen: RestoreState, mark: str) -> bool:
     return seen.directories[seen.restore_node].restore_marker == mark and not seen.services and not others
 
 
-def _stop_members(book: Book, services: list[str], nodes: list[str]) -> None:
-    """Remove the members' services, and wait until no member runs."""
-    if services:
-        manager = book.fleet[require_swarm(book)]
-        manager.run(
-            sh("docker service rm @{services} >/dev/null", services=services),
-            timeout_s=scaled(_STOP_TIMEOUT_S, manager.timeout_s),
-        )
+def _remove_members(book: Book, seen: RestoreState, services: list[str]) -> None:
+    """Stop the members and remove their services.
 
+    Raises:
+        UsageError: The restore would discard commits. The members keep running, or are started again.
+    """
+    manager = book.fleet[require_swarm(book)]
+
+    def run_docker(command: str, arguments: list[str]) -> None:
+        if arguments:
+            script = sh(
+                "docker service @{command} @{arguments} >/dev/null", command=command.split(), arguments=arguments
+            )
+            manager.run(script, timeout_s=scaled(_STOP_TIMEOUT_S, manager.timeout_s))
+
+    if seen.may_commit:
+        require_no_later_commits(book, seen.source)
+    run_docker("scale --detach", [f"{service}=0" for service in services])
+    _wait_until_stopped(book, list(seen.directories))
+    if seen.used_nodes and keeps_every_commit(book):
+        try:
+            require_no_commits_in_logs(book, seen.source, seen.used_nodes)
+        except UsageError:
+            run_docker("scale --detach", [f"{service}=1" for service in services])
+            raise
+    run_docker("rm", services)
+
+
+def _wait_until_stopped(book: Book, nodes: list[str]) -> None:
     def poll() -> tuple[bool, str]:
         containers = book.fleet.each(
             lambda host: host.ask(running_containers_probe(service_name(book.params, host.name)), quiet=True), nodes

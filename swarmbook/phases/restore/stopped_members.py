@@ -63,10 +63,10 @@ def _find_later_commit(book: Book, node: str, folder: str, logs: list[str], targ
 
 def _later_commits_error(actual: str, nodes: list[str]) -> UsageError:
     return UsageError(
-        "the stopped members may have commits that this restore would discard; their data was not changed",
+        "the members' logs may have commits that this restore would discard; their data was not changed",
         where=", ".join(nodes),
         wanted="no commit after the archived logs",
         seen=actual,
-        next="start the members again: swarmbook recover PARAMS; or discard the later commits: repeat the restore with "
-        "--to latest, or with --snapshot latest for the backup alone",
+        next="stop the applications, wait until the members serve (swarmbook status PARAMS), and repeat the restore; "
+        "or discard the later commits with --to latest, or with --snapshot latest for the backup alone",
     )

@@ -107,7 +107,7 @@ class Database:
         """List the tables and sequences; empty if the database does not exist."""
         return self.query(
             "SELECT TABLE_NAME FROM information_schema.TABLES "  # noqa: S608
-            f"WHERE TABLE_SCHEMA = '{self.name}' AND TABLE_TYPE <> 'VIEW'//"
+            f"WHERE TABLE_SCHEMA = CONVERT(x'{self.name.encode().hex()}' USING utf8mb3) AND TABLE_TYPE <> 'VIEW'//"
         )
 
 

@@ -6,15 +6,17 @@ application therefore never sees an incomplete table, and the server refuses to 
 
 import hashlib
 from collections.abc import Sequence
+from dataclasses import replace
 
 from swarmbook.base.errors import CommandFailed, WorldError
+from swarmbook.base.text import shell_quoted
 from swarmbook.components.sql.schema import SchemaObject
 from swarmbook.components.sql.statements import quote
 from swarmbook.model.checks import Check
 from swarmbook.phases.restore.table_copy import Database, copy_tables, transfer
 from swarmbook.phases.restore.table_objects import ForeignKey, equal_objects, foreign_keys, list_objects
 
-_TEMPORARY_PREFIX = "swarmbook_restoring_"
+TEMPORARY_PREFIX = "swarmbook_restoring_"
 #: The mariadb-dump options that omit tables and rows.
 _ONLY_OBJECTS = ("--no-create-info", "--no-data")
 #: ALTER EVENT would also change the definer.
@@ -31,6 +33,8 @@ def return_objects(source: Database, target: Database, table: str) -> list[Check
     Raises:
         WorldError: A table could not be copied exactly.
     """
+    _drop_unfinished_tables(source)
+    _drop_unfinished_tables(target)
     live = list_objects(target)
     wanted = list_objects(source, table)
     taken = {(item.name, _namespace(item)) for item in live}
@@ -73,6 +77,12 @@ def return_objects(source: Database, target: Database, table: str) -> list[Check
     return checks + [_orphans_check(target, key) for key in restored_keys]
 
 
+def _drop_unfinished_tables(database: Database) -> None:
+    """Drop the tables that an interrupted restore has left, with the triggers and keys whose names they hold."""
+    if names := [name for name in database.tables() if name.startswith(TEMPORARY_PREFIX)]:
+        database.query_in_database(f"DROP TABLE {', '.join(map(quote, names))}//")
+
+
 def _namespace(item: SchemaObject) -> str:
     return "TABLE" if item.kind in ("VIEW", "SEQUENCE") else item.kind
 
@@ -104,14 +114,12 @@ def _return_tables(
     """Copy tables or sequences with their triggers and foreign keys, and return the errors for those two."""
     if not tables:
         return ""
-    temporary = [_TEMPORARY_PREFIX + hashlib.sha256(name.encode()).hexdigest()[:16] for name in tables]
-    discard = f"DROP TABLE IF EXISTS {', '.join(map(quote, temporary))}//"
+    temporary = [TEMPORARY_PREFIX + hashlib.sha256(name.encode()).hexdigest()[:16] for name in tables]
     rename_back = _rename_sql(temporary, tables)
     source.query_in_database(
         "".join(f"DROP TRIGGER {item.quoted}//" for item in blocked_triggers) + _rename_sql(tables, temporary)
     )
     keys = foreign_keys(source, temporary)
-    target.query_in_database(discard)  # an interrupted restore may have left them
     try:
         if problem := copy_tables(source, target, temporary, keeps_sequences=True):
             raise WorldError(
@@ -129,7 +137,7 @@ def _return_tables(
                 errors += error.seen or error.what
         target.query_in_database(rename_back)
     except WorldError:
-        target.query_in_database(discard)
+        _drop_unfinished_tables(target)
         raise
     source.query_in_database(rename_back)
     return errors
@@ -142,6 +150,12 @@ def _rename_sql(old: Sequence[str], new: Sequence[str]) -> str:
 
 def _orphans_check(target: Database, key: ForeignKey) -> Check:
     name = f"rows of {key.database}.{key.table} without a parent in {key.parent_database}.{key.parent}"
+    if key.parent not in replace(target, name=key.parent_database).tables():
+        parent = shell_quoted(f"{key.parent_database}.{key.parent}")
+        command = f"swarmbook restore PARAMS --only {parent} --into {shell_quoted(key.parent_database)}"
+        return Check(
+            target.host.name, f"WARNING: {name}", "0", f"the parent is missing; to restore it: {command}", True
+        )
     try:
         (count,) = target.query(key.orphans_sql())
     except CommandFailed as error:

@@ -69,14 +69,22 @@ def settle_target(book: Book) -> str:
     is_continued = log is not None and any(coverage.base.cluster_uuid == log.cluster_uuid for coverage in coverages)
     # `--to latest` names the end of the archive, even if the members have more.
     committed = log.number if log and is_continued and not params.restore_to else 0
-    target = latest_target(locations, owner, committed)
+    wants_dropped = book.phase == PhaseId.RESTORE_COPY and not params.restore_to and is_dropped(book)
+    try:
+        target = latest_target(locations, owner, committed)
+    except UsageError as error:
+        # The missing logs could hold a later drop, so the user must confirm the point.
+        if wants_dropped:
+            advice = "find the drop, and run the command that its entry gives: swarmbook find-statement PARAMS DROP"
+            raise UsageError(error.what, where=error.where, seen=error.seen, next=advice, code=error.code) from None
+        raise
     if log and not is_continued and not params.restore_to and choice.latest_backups(locations.listings, owner):
         raise _other_history_error(has_logs=bool(target))
     if params.restore_to:
         say(f"The archive ends at {target or 'a backup without binary logs'}.", err=True)
         return target or LATEST
     if book.phase == PhaseId.RESTORE_COPY:
-        return "" if is_dropped(book) else target
+        return "" if wants_dropped else target
     if target and log:
         say(_NO_POINT_NOTICE, err=True)
     return ""

@@ -16,7 +16,7 @@ from swarmbook.components.galera.agents import AgentStatus, ask_agents
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.digest_sql import SESSION_SETTINGS
 from swarmbook.components.galera.root_session import socket_command
-from swarmbook.components.images.delivery import deployed_image
+from swarmbook.components.images.delivery import member_image_on
 from swarmbook.components.sql.server import Server, connect_through_pipe
 from swarmbook.model.checks import Check, CheckTable
 from swarmbook.phases.set_aside.copy import remove_copy_command, require_room, server_on_copy, table_files_probe
@@ -207,7 +207,7 @@ def compare(book: Book) -> CheckTable:
             host=host,
             path=f"{data_folder(params)}/{name}",
             members=members,
-            image=deployed_image(book, "galera"),
+            image=member_image_on(book, host.name),
             folder=create_folder(book.cluster),
         )
         checks = comparison.check_transactions()

@@ -79,6 +79,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.galera.diverged:diverged_datadirs_probe": [("/srv/mariadb/galera",)],
     "swarmbook.components.galera.doomed_data:saved_data_probe": [("",), ("/srv/mariadb",)],
     "swarmbook.phases.restore.stopped_members:_logs_probe": [("/srv/mariadb/galera/data", "a2b41c1f")],
+    "swarmbook.components.images.delivery:_substitute_image_probe": [("localhost:1/swarmbook/galera:0-1",)],
     "swarmbook.phases.set_aside.listing:listing_probe": [("/srv/mariadb/galera",)],
     "swarmbook.phases.set_aside.logs:log_files_probe": [("/srv/mariadb/galera/data",)],
     "swarmbook.phases.set_aside.copy:first_error_probe": [("/srv/mariadb/galera/copy.err",)],

@@ -13,13 +13,14 @@ from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.components.backup import node_storage
 from swarmbook.components.backup.binlog import Statement
+from swarmbook.components.backup.finding import ArchivedStatement
 from swarmbook.components.backup.locations import CONFIGURED, Locations
 from swarmbook.components.backup.node_storage import BelowReserve, NodeStorage, expired_ids
 from swarmbook.components.backup.repository import contents_of, repository_of
 from swarmbook.components.backup.restic import Contents, Restic
 from swarmbook.params import Params
 from swarmbook.phases.backup.step import RepositoryState, take
-from swarmbook.phases.restore.dropped import may_remove
+from swarmbook.phases.restore.dropped import may_remove, unambiguous_removals
 from swarmbook.phases.restore.source import find_source, latest_target
 from swarmbook.testing.errors import raises
 
@@ -61,6 +62,23 @@ def test_a_restore_without_a_point_stops_before_commits_that_no_archive_has(home
     with_gap = Contents([backup(10, hour=0)], [segment(11, 12, hour=1), segment(28, 30, hour=5)])
     with raises(Code.MOMENT_BEHIND_GAP, "7-7-26 to 7-7-30"):
         chosen(locations(stale=STALE, gap=with_gap))
+
+
+def test_an_old_backup_is_not_chosen_because_its_archive_is_ahead_by_chance(home):
+    former_standby = Contents([backup(10, hour=0)], [replace(segment(11, 31, hour=5), replicated_gtids="9-9-500")])
+    assert latest_target(locations(writer=former_standby, reader=NEW), OWNER, committed=29) == END
+
+
+def test_an_earlier_drop_of_a_database_is_not_used_after_its_tables_were_dropped():
+    def drop(*dropped):
+        return ArchivedStatement("7-7-2", at(1), "DROP", "7-7-1", dropped)
+
+    database = drop(("app", ""))
+    removals = unambiguous_removals([database, drop(("app", "orders")), database], "app")
+    assert next(removals) is database
+    with raises(Code.USAGE, "one by one", "find-statement"):
+        next(removals)
+    assert not may_remove(Statement(1, at(0), "DROP DATABASE `app-test`"), "app")
 
 
 def test_a_backup_without_logs_is_restored_alone(home):
