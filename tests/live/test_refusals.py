@@ -141,7 +141,7 @@ REFUSED_IN_SESSION = [
     ("SET NAMES latin1", "CREATE VIEW `é` AS SELECT 1", "utf8mb4"),
     ("SET NAMES latin1", "CREATE DEFINER = `é`@localhost TRIGGER g AFTER INSERT ON t FOR EACH ROW DO 1", "utf8mb4"),
     ("SET NAMES latin1", "CREATE DEFINER = `é`@localhost EVENT e ON SCHEDULE AT '2037-01-01' DO DO 1", "utf8mb4"),
-    ("SET NAMES latin1", "CREATE TABLE u SELECT n FROM keyless", "INSERT ... SELECT"),
+    ("CREATE TEMPORARY TABLE x (é INT); SET NAMES latin1", "CREATE TABLE u LIKE x", "utf8mb4"),
     ("SET sql_mode = ANSI", "CREATE TABLE u SELECT n FROM keyless", "INSERT ... SELECT"),
     ("SET default_storage_engine = MyISAM", "CREATE TABLE u (id INT)", "ENGINE=InnoDB"),
     ("SET old_mode = ''", "CREATE TABLE u (id INT) CHARSET utf8", "old_mode"),
@@ -165,7 +165,7 @@ ALLOWED = [
     "SET NAMES latin1; CREATE PROCEDURE p(s CHAR(9)) SELECT 'é'",
     "SET NAMES latin1; CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW DO 'é'",
     "SET NAMES latin1; CREATE VIEW v AS SELECT 'é' AS s",
-    "SET NAMES latin1; CREATE TEMPORARY TABLE u SELECT 'é' AS s",
+    "SET NAMES latin1; CREATE TEMPORARY TABLE u SELECT 'é' AS s; CREATE TABLE w SELECT s AS `é` FROM u",
     "SET div_precision_increment = DEFAULT",
     "CREATE TEMPORARY TABLE u (id INT) ENGINE = MEMORY; INSERT INTO u VALUES (1); ALTER TABLE u ENGINE = Aria",
     "EXECUTE IMMEDIATE 'CREATE OR REPLACE TEMPORARY TABLE u ENGINE = MEMORY SELECT * FROM keyless'",
@@ -248,6 +248,16 @@ def test_a_statement_that_is_refused_in_its_session_changes_no_member(cluster, p
         run(root, preparation)
         assert_refused(root, statement, advice)
     assert cluster.dump(1) == before
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_table_from_a_query_leaves_the_sessions_character_set(cluster, way):
+    steps, query = WAYS[way]("CREATE TABLE u SELECT one() AS `é`")
+    with connect(cluster, "app") as session:
+        run(session, "CREATE FUNCTION one() RETURNS INT BEGIN DO 1; RETURN 1; END")
+        for sql in ["SET NAMES latin1", *steps, query]:
+            run(session, sql)
+        assert run(session, "SELECT @@character_set_client, `é` FROM u") == ((b"latin1", b"1"),)
 
 
 def test_an_administrator_can_load_a_dump_with_refused_definitions(cluster):

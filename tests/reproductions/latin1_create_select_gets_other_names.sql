@@ -10,8 +10,6 @@
 -- On node 1:
 SET NAMES latin1;
 CREATE TABLE t (`é` INT PRIMARY KEY) SELECT 1 AS `é`;
--- Expected: success or a refusal
--- Actual: success
 
 -- On node 2:
 SELECT CHAR_LENGTH(COLUMN_NAME) FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = 'test';

@@ -7,6 +7,7 @@
 - page: docs/schema.md
   quote: "A sequence with `INCREMENT` and without `NOCACHE`, whose values could repeat after a failover"
   tests:
+    - galera.MDEV-37056
     - galera.galera_sequences
     - galera.galera_sequences_transaction
 
@@ -77,3 +78,9 @@
   quote: "`CREATE OR REPLACE TABLE ... SELECT` for a permanent table"
   tests:
     - wsrep.mdev_22681
+
+- page: docs/schema.md
+  quote: "and `LIKE` for a temporary table"
+  # The test's client uses latin1.
+  tests:
+    - galera.galera_create_table_like

@@ -9,13 +9,6 @@ void wsrep_thd_LOCK(const MYSQL_THD thd), wsrep_thd_UNLOCK(const MYSQL_THD thd);
 /* The session's own text of the running statement, while the session has the corrected text instead. */
 static __thread MYSQL_LEX_STRING replaced_query;
 
-/* Returns 0 without memory. */
-static int replace_query(MYSQL_THD thd, token text)
-{
-  replaced_query = *thd_query_string(thd);
-  return !set_query(thd, text.start, length_of(text));
-}
-
 /* Must be called after the statement has been logged. query_plugin.c finds the query's next statement through the old text. */
 static void restore_query(MYSQL_THD thd)
 {
@@ -104,6 +97,8 @@ static int correct_events(const change *c, wsrep_buffer *events)
   /* A time limit could expire on one member alone. The server ignores it on this member too. */
   erase_wait_clauses(&q, events->data + text_start);
   complete_event((token) {events->data + start, events->data + events->size}, QUERY_EVENT, status_size, old->has_checksum);
+  if (!settings || !builds_table(&c->replicated)) return 1;
   /* This member's binary log gets the settings too, for standbys and restores. */
-  return !settings || !builds_table(&c->replicated) || replace_query(c->thd, (token) {events->data + text_start, q.end});
+  replaced_query = *thd_query_string(c->thd);
+  return !set_query(c->thd, events->data + text_start, q.end - events->data - text_start);
 }

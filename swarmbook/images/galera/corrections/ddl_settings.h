@@ -1,6 +1,5 @@
 /* Writes the settings of a session that can change the result of a schema change, and that Galera does not replicate. */
 #pragma once
-#include <pthread.h>
 #include "query_event.h"
 #include "server_queries.h"
 

@@ -10,16 +10,12 @@
 
 extern char opt_readonly;
 
-/* A standalone server runs FLUSH even if it is read-only. */
-static int writes_to_reader(const change *c)
-{
-  return opt_readonly && !IS_COMMAND(c, "flush") && !has_privileges(c->thd, READ_ONLY_ADMIN_ACL, NULL);
-}
-
 /* Returns the reason for refusing a statement, or NULL. */
 static const char *find_denial(const change *c)
 {
-  if (writes_to_reader(c)) return "this member is read-only, which they would not check. Send the statement to the writer";
+  /* A standalone server runs FLUSH even if it is read-only. */
+  if (opt_readonly && !IS_COMMAND(c, "flush") && !has_privileges(c->thd, READ_ONLY_ADMIN_ACL, NULL))
+    return "this member is read-only, which they would not check. Send the statement to the writer";
   if (IS_COMMAND(c, "create_table", "alter_table", "create_index", "drop_index")) return check_table_privileges(c);
   if (IS_COMMAND(c, "create_view") && !c->is_administrator && is(c->as_sent.verb, "ALTER"))
     return "they would keep the view's old definer. Use CREATE OR REPLACE VIEW";

@@ -7,8 +7,6 @@
 #include "early_refusals.h"
 #include "lost_transaction.h"
 
-void thd_kill_timeout(void *thd);
-char wsrep_thd_is_toi(const MYSQL_THD thd);
 /* A plugin would reach these functions through a service, whose library is not installed. */
 void *get_session_data(MYSQL_THD thd, MYSQL_THD_KEY_T key) __asm__("thd_getspecific");
 int set_session_data(MYSQL_THD thd, MYSQL_THD_KEY_T key, void *value) __asm__("thd_setspecific");
@@ -19,9 +17,6 @@ static MYSQL_THD_KEY_T first_write; /* see mixes_engines */
 /* The positions of a table's engine, and of its partitions' engine, in its definition file. */
 enum { ENGINE_OFFSET = 3, PARTITION_ENGINE_OFFSET = 61 };
 enum { INNODB_ENGINE = 12, PARTITION_ENGINE = 20 };
-
-/* The modes from POSTGRESQL to ANSI. */
-#define MODES_THAT_OMIT_OPTIONS ((1ULL << 19) - (1ULL << 8))
 
 typedef struct { int is_other_engine, is_partitioned; } table_storage;
 
@@ -41,18 +36,16 @@ static table_storage storage_of(const char *database, const char *name)
   return storage;
 }
 
-/*
-  Galera replicates CREATE TABLE ... SELECT as a transaction, and only if InnoDB takes part. The server logs the output of SHOW CREATE
-  TABLE, which omits options in some SQL modes, and is in UTF-8 although the event declares the client's character set.
-*/
+/* Galera replicates CREATE TABLE ... SELECT as a transaction with the output of SHOW CREATE TABLE, and only if InnoDB takes part. */
 static const char *check_selected_table(MYSQL_THD thd, const struct mysql_event_table *event)
 {
   table_storage storage = storage_of(event->database.str, event->table.str);
-  if (storage.is_other_engine) return "CREATE ... SELECT is replicated only for InnoDB. Use ENGINE=InnoDB";
+  if (storage.is_other_engine && !(defers_refusals() && may_set_definer(thd)))
+    return "CREATE ... SELECT is replicated only for InnoDB. Use ENGINE=InnoDB";
   if (storage.is_partitioned && MYSQL_VERSION_ID < 110000)
     return "this version does not replicate CREATE ... SELECT for a partitioned table. Use CREATE TABLE, and then INSERT ... SELECT";
-  if (!sends_utf8(thd) || has_mode(thd, MODES_THAT_OMIT_OPTIONS))
-    return "they would get another definition in this character set or sql_mode. Use SET NAMES utf8mb4, or CREATE TABLE and INSERT ... SELECT";
+  if (has_mode(thd, MODES_THAT_OMIT_OPTIONS))
+    return "they would not get the table's options in this sql_mode. Use CREATE TABLE, and then INSERT ... SELECT";
   return NULL;
 }
 

@@ -4,6 +4,7 @@
 */
 #include <pthread.h>
 #include "applier_invoker.h"
+#include "create_select.h"
 #include "local_ddl.h"
 #include "logging_options.h"
 #include "lost_transaction.h"
@@ -53,6 +54,7 @@ static void on_table_event(MYSQL_THD thd, const struct mysql_event_table *event)
   if (event->read_only) return;
   if (event->event_subclass == MYSQL_AUDIT_TABLE_LOCK) on_write_lock(thd, event);
   else keep_logging(thd);
+  if (event->event_subclass == MYSQL_AUDIT_TABLE_CREATE) use_utf8(thd, event->query_id);
 }
 
 /* Runs before and after each statement, also in a stored program. Only a client's successful query has a result. */
@@ -60,6 +62,7 @@ static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *ev
 {
   int begins = event->event_subclass == MYSQL_AUDIT_GENERAL_LOG;
   int ends = event->event_subclass == MYSQL_AUDIT_GENERAL_STATUS;
+  if (ends) restore_character_set(event->query_id);
   if (begins || ends) keep_logging(thd);
   /* An administrator's routine can leave this setting to its caller. */
   if (begins || ends) keep_total_order(VARIABLE("wsrep_OSU_method"), thd, SHOW_OPT_SESSION);

@@ -5,8 +5,6 @@
 #pragma once
 #include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include "tokens.h"
 
 uint32_t my_checksum(uint32_t crc, const void *data, size_t length);

@@ -20,17 +20,6 @@ static void refuse(const statement *s, const char *reason)
   pending_refusal = reason;
 }
 
-/* Runs before the server stores the syntax error, and again for the refusal. */
-static void explain_syntax_error(const struct mysql_event_general *event)
-{
-  if (pending_refusal && event->general_error_code == ER_PARSE_ERROR) report_refusal(pending_refusal);
-}
-
-static int names_temporary_table(void *thd, const table_name *table)
-{
-  return is_temporary(thd, table);
-}
-
 static void forget_sql_mode(query *q)
 {
   q->backslash_escapes = 0;
@@ -54,7 +43,7 @@ static void correct_statement(MYSQL_THD thd, const struct mysql_event_general *e
   }
   if ((refusal = find_early_refusal(thd, &q, &s)) && !runs_only_here()) refuse(&s, refusal);
   if (!IS_ANY(s.verb, "CREATE", "ALTER")) return;
-  session = (context) {{database, database + event->database.length}, getenv("GALERA_UNREPLICATED"), may_set_definer(thd), names_temporary_table, thd};
+  session = (context) {{database, database + event->database.length}, getenv("GALERA_UNREPLICATED"), may_set_definer(thd), is_temporary, thd};
   rewrite(&q, &session, &s);
 }
 
@@ -84,7 +73,9 @@ static void notify(MYSQL_THD thd, unsigned int event_class, const void *general_
   if (is_unparsed) current_query = (token) {(char *) event->general_query, (char *) event->general_query + event->general_query_length};
   if (is_unparsed || (ends && event->general_error_code)) pending_refusal = NULL;
   if (!thd || !wsrep_on(thd) || !wsrep_thd_is_local(thd)) return;
-  if (event->event_subclass == MYSQL_AUDIT_GENERAL_ERROR) explain_syntax_error(event);
+  /* This event comes before the server stores the syntax error. */
+  if (pending_refusal && event->event_subclass == MYSQL_AUDIT_GENERAL_ERROR && event->general_error_code == ER_PARSE_ERROR)
+    report_refusal(pending_refusal);
   if (is_unparsed) correct_statement(thd, event, statement_ending_at(thd, current_query.end), current_query.start);
   if (ends && !event->general_error_code) correct_next_statement(thd, event);
 }

@@ -83,15 +83,10 @@ static inline int visit_options(const query *q, const statement *s, int (*visit)
   return 0;
 }
 
-static inline int names_another_engine(const query *q, const statement *s)
-{
-  return visit_options(q, s, is_another_engine);
-}
-
 /* InnoDB would enforce a foreign key that the other engines ignore, so such a statement is left to be refused. */
 static inline void replace_engine(const query *q, const statement *s)
 {
-  if (!has_token(q, s->object, "REFERENCES") || !names_another_engine(q, s)) visit_options(q, s, replace_option);
+  if (!has_token(q, s->object, "REFERENCES") || !visit_options(q, s, is_another_engine)) visit_options(q, s, replace_option);
 }
 
 /* Returns the end of the user name or host name that starts with `t`, or NULL if there is no such name. */

@@ -3,7 +3,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 #include <mysql/plugin_audit.h>
 #include <mysql_version.h>
@@ -13,7 +12,8 @@
 extern char opt_bin_log, global_system_variables[];
 extern long wsrep_cluster_size;
 MYSQL_THD _current_thd(void);
-char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd);
+char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd), wsrep_thd_is_toi(const MYSQL_THD thd);
+void thd_kill_timeout(void *thd);
 bool thd_is_slave(const MYSQL_THD thd);
 /* A plugin would reach this function through a service, whose library is not installed. */
 void report_error(unsigned int code, const char *format, unsigned long flags, ...) __asm__("my_printf_error");
@@ -74,7 +74,7 @@ static inline int may_set_definer(MYSQL_THD thd)
   return !lacks_privilege(thd, SET_USER_ACL, NULL, NULL, NULL, true, true);
 }
 
-static inline int is_temporary(MYSQL_THD thd, const table_name *table)
+static inline int is_temporary(void *thd, const table_name *table)
 {
   return find_temporary_table(thd, NAME_ARGUMENT(table->database), NAME_ARGUMENT(table->name), ANY_TEMPORARY_TABLE) != NULL;
 }

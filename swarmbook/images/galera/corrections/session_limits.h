@@ -6,8 +6,6 @@
 #include <limits.h>
 #include "ddl_change.h"
 
-void thd_kill_timeout(void *thd);
-
 #define NO_LIMIT LLONG_MAX
 
 static __thread struct lifted_limit { unsigned long long *address, own; } memory_limit, space_limit;
@@ -15,13 +13,6 @@ static __thread void (**timer_callback)(void *thd);
 
 static void ignore_timeout(void *thd)
 {
-}
-
-/* The timer of max_statement_time may already be running. It keeps running, so that it still limits the rest of a stored program. */
-static void suspend_timer(MYSQL_THD thd)
-{
-  static _Atomic size_t index;
-  if ((timer_callback = find_member(thd, thd_kill_timeout, &index))) __atomic_store_n(timer_callback, ignore_timeout, __ATOMIC_SEQ_CST);
 }
 
 static void lift(struct lifted_limit *limit, unsigned long long *address)
@@ -37,9 +28,11 @@ static void restore(struct lifted_limit *limit)
   limit->address = NULL;
 }
 
+/* The timer of max_statement_time may already be running. It keeps running, so that it still limits the rest of a stored program. */
 static void lift_limits(MYSQL_THD thd)
 {
-  suspend_timer(thd);
+  static _Atomic size_t index;
+  if ((timer_callback = find_member(thd, thd_kill_timeout, &index))) __atomic_store_n(timer_callback, ignore_timeout, __ATOMIC_SEQ_CST);
   lift(&memory_limit, session_value(VARIABLE("max_session_mem_used"), thd, NULL));
   if (MYSQL_VERSION_ID >= 110500) lift(&space_limit, session_value(VARIABLE("max_tmp_session_space_usage"), thd, NULL));
 }

@@ -15,6 +15,6 @@ static int creates_unreplicated_table(const change *c)
 {
   table_name table = table_of_key(c, 1);
   if (is_replication_thread(c->thd) || defers_refusals() || may_keep_engine(getenv("GALERA_UNREPLICATED"), &table)) return 0;
-  if (!names_another_engine(&c->q, &c->replicated) && !copies_another_engine(c)) return 0;
+  if (!visit_options(&c->q, &c->replicated, is_another_engine) && !copies_another_engine(c)) return 0;
   return ask("SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'ACTIVE'").rows != 0;
 }
