@@ -1,11 +1,12 @@
 """A statement that would make the members differ changes no member, however it is sent. Similar statements succeed."""
 
 import os
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pymysql
 import pytest
-from pymysql.constants import CLIENT
+from pymysql.constants import CLIENT, COMMAND
 
 from swarmbook.components.galera.digest_sql import ROWS_DIGEST
 from swarmbook.components.galera.digests import _ACCOUNT_DIGESTS_SQL
@@ -258,6 +259,55 @@ def test_a_table_from_a_query_leaves_the_sessions_character_set(cluster, way):
         for sql in ["SET NAMES latin1", *steps, query]:
             run(session, sql)
         assert run(session, "SELECT @@character_set_client, `é` FROM u") == ((b"latin1", b"1"),)
+
+
+def prepare_in_driver(session, sql):
+    """Prepare a statement without parameters or results through the binary protocol. Return a function that runs it."""
+    session._execute_command(COMMAND.COM_STMT_PREPARE, sql)
+    statement_id = session._read_packet().get_bytes(1, 4)
+
+    def execute():
+        session._execute_command(COMMAND.COM_STMT_EXECUTE, statement_id + struct.pack("<BI", 0, 1))
+        session._read_ok_packet()
+
+    return execute
+
+
+@pytest.mark.parametrize("sql_mode", ["DEFAULT", "''"])
+@pytest.mark.parametrize("options", ["ENGINE = MEMORY", "ENGINE=MyISAM ROW_FORMAT=FIXED CHARSET latin1"])
+def test_a_table_that_a_driver_prepares_is_innodb_on_every_member(cluster, sql_mode, options):
+    with connect(cluster, "app") as session:
+        run(session, f"SET sql_mode = {sql_mode}")
+        create = prepare_in_driver(session, f"CREATE TABLE IF NOT EXISTS u (id INT) {options}")
+        create()
+        run(session, "DROP TABLE u")
+        create()
+        run(session, "INSERT INTO u VALUES (1)")
+        create()
+        prepare_in_driver(session, f"CREATE TABLE IF NOT EXISTS u (other INT) {options}")()
+        run(session, "CREATE TEMPORARY TABLE scratch (id INT) ENGINE = MEMORY")
+    with connect(cluster, node=2) as reader:
+        assert run(reader, "SELECT id FROM u") == ((b"1",),)
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        "u (id INT) ENGINE = MERGE",
+        "u (id INT REFERENCES t (id)) ENGINE = MyISAM",
+        "u (id INT) ENGINE = MyISAM ENGINE = InnoDB ROW_FORMAT = FIXED",
+        "u (id INT) PARTITION BY HASH (id) (PARTITION p ENGINE = MyISAM)",
+        "u ENGINE = MEMORY SELECT 1 AS id",
+    ],
+)
+def test_a_drivers_statement_whose_engine_is_not_replaced_is_refused(cluster, definition):
+    before = cluster.dump(1)
+    with connect(cluster, "app") as session:
+        create = prepare_in_driver(session, f"CREATE TABLE {definition}")
+        for _ in range(2):
+            with pytest.raises(pymysql.MySQLError, match="ENGINE=InnoDB"):
+                create()
+    assert cluster.dump(1) == before
 
 
 def test_an_administrator_can_load_a_dump_with_refused_definitions(cluster):

@@ -126,7 +126,7 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   suspend_automatic_grants(&c.replicated);
   if (c.effect != SAME_ROWS) record_if_uncompared(&c, position->seqno);
   /* The other members run the change now, so it must not fail here. The server denies a KILL only from this point on. */
-  prevent_reprepare(c.thd);
+  set_reprepare(c.thd, false);
   if (thd_kill_level(c.thd)) forget_kill(c.thd);
   return status;
 }

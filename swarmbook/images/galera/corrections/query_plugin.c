@@ -7,7 +7,7 @@
   - A statement in early_refusals.h is refused.
 */
 #include "early_refusals.h"
-#include "query_rewrite.h"
+#include "prepared_engine.h"
 
 /* The text of the client's current query. A query stays on one thread. */
 static __thread token current_query;
@@ -26,9 +26,29 @@ static void forget_sql_mode(query *q)
   q->quoted_strings = 0;
 }
 
-static void correct_statement(MYSQL_THD thd, const struct mysql_event_general *event, query q, char *start)
+static context context_of(MYSQL_THD thd, const struct mysql_event_general *event)
 {
   char *database = (char *) event->database.str;
+  return (context) {{database, database + event->database.length}, getenv("GALERA_UNREPLICATED"), may_set_definer(thd), is_temporary, thd};
+}
+
+static void correct_prepared_statement(MYSQL_THD thd, const struct mysql_event_general *event)
+{
+  const MYSQL_LEX_STRING *text = thd_query_string(thd);
+  query q = statement_ending_at(thd, text->str + text->length);
+  statement s = read_statement(&q, text->str);
+  context session = context_of(thd, event);
+  if (thd == first_attempt)
+  {
+    replace_engine(&q, &s);
+    set_reprepare(thd, true);
+  }
+  else if (event->query_id != attempted_query && !is_exempt(&q, &session, &s)) begin_first_attempt(thd, &q, &s);
+  attempted_query = event->query_id;
+}
+
+static void correct_statement(MYSQL_THD thd, const struct mysql_event_general *event, query q, char *start)
+{
   statement s = read_statement(&q, start);
   context session;
   const char *refusal;
@@ -43,7 +63,7 @@ static void correct_statement(MYSQL_THD thd, const struct mysql_event_general *e
   }
   if ((refusal = find_early_refusal(thd, &q, &s)) && !runs_only_here()) refuse(&s, refusal);
   if (!IS_ANY(s.verb, "CREATE", "ALTER")) return;
-  session = (context) {{database, database + event->database.length}, getenv("GALERA_UNREPLICATED"), may_set_definer(thd), is_temporary, thd};
+  session = context_of(thd, event);
   rewrite(&q, &session, &s);
 }
 
@@ -72,7 +92,10 @@ static void notify(MYSQL_THD thd, unsigned int event_class, const void *general_
   int is_unparsed = thd && begins && is_new_query(thd, event);
   if (is_unparsed) current_query = (token) {(char *) event->general_query, (char *) event->general_query + event->general_query_length};
   if (is_unparsed || (ends && event->general_error_code)) pending_refusal = NULL;
+  if (thd && thd == first_attempt && (begins || ends)) end_first_attempt();
   if (!thd || !wsrep_on(thd) || !wsrep_thd_is_local(thd)) return;
+  if (begins && thd_sql_command(thd) == SQLCOM_CREATE_TABLE && !strcmp(event->general_command, "Execute")) correct_prepared_statement(thd, event);
+  if (thd == first_attempt && event->general_error_code == ER_OPTION_PREVENTS_STATEMENT) correct_prepared_statement(thd, event);
   /* This event comes before the server stores the syntax error. */
   if (pending_refusal && event->event_subclass == MYSQL_AUDIT_GENERAL_ERROR && event->general_error_code == ER_PARSE_ERROR)
     report_refusal(pending_refusal);

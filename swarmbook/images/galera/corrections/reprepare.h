@@ -14,11 +14,12 @@ typedef struct { void *reprepare_observer, *others[64]; } open_tables_state;
 void save_open_tables(MYSQL_THD thd, open_tables_state *state) __asm__("_ZN3THD32reset_n_backup_open_tables_stateEP18Open_tables_backup");
 void restore_open_tables(MYSQL_THD thd, open_tables_state *state) __asm__("_ZN3THD32restore_backup_open_tables_stateEP18Open_tables_backup");
 
-/* The server installs a new observer for the next statement. */
-static inline void prevent_reprepare(MYSQL_THD thd)
+/* The observer begins with the flag that requests another attempt. The server installs a new observer for the next statement. */
+static inline void set_reprepare(MYSQL_THD thd, bool is_requested)
 {
   open_tables_state state;
   save_open_tables(thd, &state);
+  if (is_requested && state.reprepare_observer) *(bool *) state.reprepare_observer = true;
   state.reprepare_observer = NULL;
   restore_open_tables(thd, &state);
 }
