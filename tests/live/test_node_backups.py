@@ -165,16 +165,15 @@ def test_backups_survive_a_recovery_and_a_state_transfer(lab, without_restic):
     (statement,) = lab.book("find-statement", "DROP TABLE before_outage", "--json").expect(0).json
     for node in NODES:
         lab.docker.api.kill(lab.machine(node).container)
-    for node in NODES:
+    for node in NODES[:2]:
         lab.machine(node).start()
-    lab.book("recover").expect(0)
-    volume = "/var/lib/docker/volumes/galera-data/_data"
-    lab.machine("n1").sh("docker service scale --detach galera_n3=0")
-    until(lambda: not lab.machine("n3").sh("docker ps -qf name=galera_n3"))
-    lab.machine("n3").sh(f"rm {volume}/data/grastate.dat && touch {volume}/data/removed_by_a_transfer")
-    lab.machine("n1").sh("docker service scale --detach galera_n3=1")
-    lab.book("run", "--from", "07").expect(0)
-    lab.machine("n3").sh(f"test ! -e {volume}/data/removed_by_a_transfer")
+        lab.machine(node).wait_for_ssh()
+    # The new history also gives n3 a full state transfer.
+    lab.book("recover", "--member", "n1", "--yes").expect(0)
+    lab.machine("n3").start()
+    until(lambda: lab.book("sql", "--member", "n3", "CREATE TEMPORARY TABLE t (id INT)").code == 0, pause=2)
+    lab.machine("n3").sh("docker logs $(docker ps -qf name=galera_n3) 2>&1 | grep -a 'SST received\\|SST succeeded'")
+    lab.book("run").expect(0)
     restore = ("restore", "--only", "app.before_outage", "--into", "app", "--to", statement["before"])
     lab.book(*restore, "--from", "n3").expect(0)
     assert sql(lab, "SELECT id FROM before_outage") == ["id", "9"]
