@@ -1,7 +1,7 @@
 """Copy tables exactly from a temporary server into a member, and compare their contents."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from swarmbook.base.secrets import mask
@@ -51,7 +51,8 @@ END FOR//"""  # noqa: S608 - constants
 
 # Lists each default that may use a sequence, with the start of a statement that changes the default.
 _SEQUENCE_DEFAULTS = f"""SELECT HEX(CONCAT('ALTER TABLE ', {QUOTED_IDENTIFIER.format("TABLE_NAME")},
-    ' ALTER COLUMN ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")})), HEX(COLUMN_DEFAULT), IS_NULLABLE
+    ' ALTER COLUMN ', {QUOTED_IDENTIFIER.format("COLUMN_NAME")})), HEX(COLUMN_DEFAULT),
+    HEX(CONCAT(TABLE_NAME, '.', COLUMN_NAME)), IS_NULLABLE
   FROM information_schema.COLUMNS WHERE {_TABLE_FILTER} AND COLUMN_DEFAULT LIKE '%val(%'//"""  # noqa: S608 - constants
 _QUOTED_NAME = "`(?:[^`]|``)+`"
 #: Matches a sequence function as the server prints it. Strings and names match too, so that their contents are skipped.
@@ -97,6 +98,11 @@ class Database:
         (name,) = self.query_in_database("SELECT @@collation_database//")
         return name
 
+    def digests(self, tables: Sequence[str]) -> dict[str, str]:
+        """Return the digests of the rows of tables, or of all tables if none is given, by name."""
+        rows = (row.rpartition("\t") for row in self.query_in_database(_TABLE_DIGESTS_SQL, tables))
+        return {name: digest for name, _, digest in rows}
+
     def tables(self) -> list[str]:
         """List the tables and sequences; empty if the database does not exist."""
         return self.query(
@@ -113,7 +119,7 @@ def copy_tables(source: Database, target: Database, tables: Sequence[str], *, ke
     """
     source.query_in_database(_DROP_EXTERNAL_KEYS, tables)
     set_defaults = "" if keeps_sequences else _detach_sequences(source, target, tables)
-    expected = set(source.query_in_database(_TABLE_DIGESTS_SQL, tables))
+    expected = source.digests(tables)
     if problem := transfer(source, target, tables, ["--no-data"]):
         return problem
     source.query_in_database(_FLOATS_TO_DOUBLES, tables)
@@ -121,10 +127,38 @@ def copy_tables(source: Database, target: Database, tables: Sequence[str], *, ke
         return problem
     if set_defaults:
         target.query_in_database(set_defaults)
-    different = sorted(
-        {row.rpartition("\t")[0] for row in expected ^ set(target.query_in_database(_TABLE_DIGESTS_SQL, tables))}
-    )
+    different = sorted({name for name, _ in expected.items() ^ target.digests(tables).items()})
     return f"these tables differ from the backup: {', '.join(different[:20])}" if different else ""
+
+
+@dataclass(frozen=True)
+class _SequenceDefault:
+    """A column's default that uses sequences. ``alter`` is the start of a statement that changes the default."""
+
+    column: str
+    alter: str
+    expression: str
+    substitute: str
+    is_copied: bool
+
+
+def _sequence_defaults(source: Database, tables: Sequence[str]) -> Iterator[_SequenceDefault]:
+    for row in source.query_in_database(_SEQUENCE_DEFAULTS, tables):
+        *encoded, nullable = row.split("\t")
+        alter, expression, column = (bytes.fromhex(text).decode(errors="replace") for text in encoded)
+        databases = {call["database"] for call in _SEQUENCE_CALL.finditer(expression) if call["function"]}
+        if not databases:
+            continue
+        # DROP DEFAULT would fail for an invisible column.
+        substitute = "NULL" if nullable == "YES" else "0"
+        is_copied = not tables and databases == {f"`{source.name}`"}
+        yield _SequenceDefault(column, alter, expression, substitute, is_copied)
+
+
+def lost_defaults(source: Database, tables: Sequence[str]) -> dict[str, str]:
+    """Return the new default of each column whose sequence is outside the copy. Call this before :func:`copy_tables`."""
+    defaults = _sequence_defaults(source, tables)
+    return {default.column: default.substitute for default in defaults if not default.is_copied}
 
 
 def _detach_sequences(source: Database, target: Database, tables: Sequence[str]) -> str:
@@ -135,16 +169,10 @@ def _detach_sequences(source: Database, target: Database, tables: Sequence[str])
     """
     detach = ""
     attach = ""
-    for row in source.query_in_database(_SEQUENCE_DEFAULTS, tables):
-        *encoded, nullable = row.split("\t")
-        alter, default = (bytes.fromhex(text).decode(errors="replace") for text in encoded)
-        databases = {call["database"] for call in _SEQUENCE_CALL.finditer(default) if call["function"]}
-        if not databases:
-            continue
-        # DROP DEFAULT would fail for an invisible column.
-        detach += f"{alter} SET DEFAULT {'NULL' if nullable == 'YES' else 0}//\n"
-        if not tables and databases == {f"`{source.name}`"}:
-            attach += f"{alter} SET DEFAULT ({_with_sequences_in(target.name, default)})//\n"
+    for default in _sequence_defaults(source, tables):
+        detach += f"{default.alter} SET DEFAULT {default.substitute}//\n"
+        if default.is_copied:
+            attach += f"{default.alter} SET DEFAULT ({_with_sequences_in(target.name, default.expression)})//\n"
     if detach:
         source.query_in_database(detach, tables)
     return attach
