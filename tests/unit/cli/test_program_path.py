@@ -23,6 +23,6 @@ def test_only_commands_get_the_path(monkeypatch, text, expected):
 
 
 def test_the_path_comes_from_the_environment():
-    command = ["explain", "lab-of-another-folder"]
+    command = ["explain", "refused-program"]
     assert "bin/swarmbook" in CliRunner().invoke(main, command, env={"SWARMBOOK_PROGRAM": "bin/swarmbook"}).output
     assert "bin/swarmbook" not in CliRunner().invoke(main, command).output

@@ -18,8 +18,8 @@ from swarmbook.state.cluster import Cluster
 @pytest.mark.parametrize(
     ("action", "runs", "fails", "image"),
     [
-        (Action.CREATE, "", False, "node with consul galera"),
-        (Action.CREATE, "here", False, "node with consul galera"),
+        (Action.CREATE, "", False, "node with consul galera haproxy"),
+        (Action.CREATE, "here", False, "node with consul galera haproxy"),
         # The cluster's image was built on another computer, so it is not preloaded. Existing nodes supply it.
         (Action.CREATE, "elsewhere", False, "node"),
         (Action.CREATE, "", True, "node"),
