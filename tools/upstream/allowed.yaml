@@ -8,8 +8,10 @@
   quote: "A sequence with `INCREMENT` and without `NOCACHE`, whose values could repeat after a failover"
   tests:
     - galera.MDEV-37056
+    - galera.MDEV-37366
     - galera.galera_sequences
     - galera.galera_sequences_transaction
+    - wsrep.wsrep-recover-sequences
 
 - page: docs/schema.md
   quote: "`CREATE TABLE` uses InnoDB even if you specify MyISAM, Aria, MEMORY or CSV."
@@ -17,7 +19,6 @@
   tests:
     - galera.MDEV-22227
     - galera.MDEV-25731
-    - galera.MDEV-30804
     - galera.MDEV-32549
     - galera.MDEV-34647
     - galera.MDEV-36909
@@ -28,8 +29,6 @@
     - galera.galera_cache_index
     - galera.galera_can_run_toi
     - galera.galera_create_table_as_select
-    - galera.galera_ctas
-    - galera.galera_flush_local
     - galera.galera_myisam_autocommit
     - galera.galera_myisam_transactions
     - galera.galera_partitioned_tables
@@ -45,6 +44,7 @@
     - galera.mdev-30013
     - galera.mdev-30653
     - galera.mdev_10518
+    - galera.mysql_tzinfo_to_sql
     - galera.tmp_space_usage
     - galera.wsrep_mode_strict_replication
 
@@ -84,3 +84,19 @@
   # The test's client uses latin1.
   tests:
     - galera.galera_create_table_like
+
+- page: docs/schema.md
+  quote: "`CREATE TABLE ... SELECT` for another engine"
+  tests:
+    - galera.galera_ctas
+    - wsrep.binlog_format
+
+- page: docs/schema.md
+  quote: "a transaction or `LOCK TABLES` that writes to InnoDB and to a permanent table of another engine"
+  tests:
+    - galera.MDEV-30804
+
+- page: docs/schema.md
+  quote: "`DISCARD TABLESPACE`, `IMPORT TABLESPACE`, `OPTIMIZE LOCAL`"
+  tests:
+    - galera.galera_flush_local
