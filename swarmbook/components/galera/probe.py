@@ -140,6 +140,7 @@ class Galera:
         replacement: Whether a standby has taken over from this cluster.
         deferral: Why the members must not get the refusals that an earlier release lacked; empty if they can.
         refused_grants: Describes the accounts and programs whose GRANT statements the upgrade stops.
+        mixed_writes: Names the tables that the upgrade stops a transaction from writing together with InnoDB.
     """
 
     members: Mapping[str, Member]
@@ -154,6 +155,7 @@ class Galera:
     replacement: Replacement = field(default_factory=Replacement)
     deferral: str = ""
     refused_grants: str = ""
+    mixed_writes: str = ""
 
     @property
     def about_to_restart(self) -> list[str]:

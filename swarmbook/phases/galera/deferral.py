@@ -55,13 +55,32 @@ def find_refused_grants(book: Book, services: Collection[Service], members: Mapp
     )
 
 
+def find_mixed_writes(book: Book, services: Collection[Service], members: Mapping[str, Member]) -> str:
+    """Name the tables that a transaction can no longer write together with InnoDB, or return an empty string.
+
+    This refusal cannot be deferred. With binary logs, such a transaction can lose its commit.
+    """
+    params = book.params
+    node = _synced_node(members)
+    if not (node and params.mariadb_corrections and params.mariadb_binlog_days and _adds_refusals(params, services)):
+        return ""
+    names = _unreplicated_tables(book, node)
+    if names is None:
+        return "transactions that write to several engines will be refused, and the tables could not be checked"
+    return f"transactions that write to InnoDB and to {format_objects(names)} will be refused" if names else ""
+
+
 def _dependent_objects(book: Book, node: str) -> Sequence[str] | None:
     """Name the stored programs that the corrections would stop, or the writes that the stock server would."""
     service = service_name(book.params, node)
     if book.params.mariadb_corrections:
         return book.fleet[node].ask(refused_programs_probe(service, book.params.mariadb_unreplicated), quiet=True)
-    tables = book.fleet[node].ask(unsafe_tables_probe(service), quiet=True)
+    names = _unreplicated_tables(book, node)
+    return names and [f"writes to {name}" for name in names]
+
+
+def _unreplicated_tables(book: Book, node: str) -> list[str] | None:
+    tables = book.fleet[node].ask(unsafe_tables_probe(service_name(book.params, node)), quiet=True)
     if tables is None:
         return None
-    unreplicated = (table for table in tables if table.engine != "InnoDB" and not table.table.endswith(ORIGINAL_SUFFIX))
-    return [f"writes to {table.name}" for table in unreplicated]
+    return [table.name for table in tables if table.engine != "InnoDB" and not table.table.endswith(ORIGINAL_SUFFIX)]

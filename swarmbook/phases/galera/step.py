@@ -35,7 +35,7 @@ from swarmbook.model.phases import PhaseId
 from swarmbook.model.transcript import folded
 from swarmbook.params import Params
 from swarmbook.phases.galera.apply import MemberOperations
-from swarmbook.phases.galera.deferral import find_deferral, find_refused_grants
+from swarmbook.phases.galera.deferral import find_deferral, find_mixed_writes, find_refused_grants
 from swarmbook.phases.galera.interim_certificates import load_interim_certificates
 from swarmbook.phases.galera.plan import consul_token_name, plan_galera, retired_secrets
 from swarmbook.phases.galera.states import show_state_timeline
@@ -108,6 +108,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             replacement=observe_replacement(book),
             deferral=find_deferral(book, services.values(), members),
             refused_grants=find_refused_grants(book, services.values(), members),
+            mixed_writes=find_mixed_writes(book, services.values(), members),
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:

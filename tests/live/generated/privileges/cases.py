@@ -24,7 +24,7 @@ _SETTINGS = [
     *["wsrep_OSU_method = RSU"] * 3, "`wsrep_osu_method` = 'rsu', sql_notes = 0", "wsrep_on = OFF", "sql_log_bin = 0",
     "foreign_key_checks = 0", "lock_wait_timeout = 5", "sql_mode = ''",
 ]  # fmt: skip
-_SESSION_WEIGHTS = {"": 60, READ_ONLY: 10, LIMIT: 10, LOCK: 10, TEMPORARY: 6, _ROLE: 2, _OSU_METHOD: 2}
+_SESSION_WEIGHTS = {"": 60, READ_ONLY: 10, LIMIT: 10, LOCK: 4, TEMPORARY: 6, _ROLE: 2, _OSU_METHOD: 2}
 _LOCKING_ACCOUNTS = ["app", "app", "granter", "role_admin", "locking_admin"]
 _SESSION_GRAMMAR = {
     LIMIT: ["SET max_statement_time = <seconds>", "SET max_session_mem_used = <bytes>"],

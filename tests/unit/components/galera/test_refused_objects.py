@@ -15,7 +15,7 @@ from swarmbook.docker.types import Service
 from swarmbook.model.checks import equal
 from swarmbook.params import Params
 from swarmbook.phases.galera import tables
-from swarmbook.phases.galera.deferral import find_deferral, find_refused_grants
+from swarmbook.phases.galera.deferral import find_deferral, find_mixed_writes, find_refused_grants
 from swarmbook.phases.galera.tables import Table
 from swarmbook.phases.galera.verify import _table_with_next_commands
 from swarmbook.runner.run import _stops_run
@@ -204,3 +204,12 @@ def test_the_stock_server_keeps_an_existing_table_of_another_engine_writable(dep
     services = [Service("id", "galera_sw1", {REFUSALS_LABEL: refusal_mode(deployed)}, "")]
     assert find_deferral(book, services, {"sw1": Mock(synced=True)}).endswith("would stop writes to app.hits")
     assert "wsrep_mode" not in settings_of(params, defer_refusals=True)
+
+
+@pytest.mark.parametrize(
+    ("days", "note"), [(7, "transactions that write to InnoDB and to app.sessions will be refused"), (0, "")]
+)
+def test_an_upgrade_with_binary_logs_names_the_tables_of_other_engines(days, note):
+    listed = (tables.Table("app", "sessions", "MEMORY"), tables.Table("app", "keyless", "InnoDB"))
+    book = Mock(params=Params(mariadb_binlog_days=days), fleet={"sw1": Mock(ask=Mock(return_value=listed))})
+    assert find_mixed_writes(book, [Service("id", "galera_sw1", {}, "")], {"sw1": Mock(synced=True)}) == note
