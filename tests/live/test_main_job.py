@@ -158,7 +158,7 @@ def test_a_cached_sequence_is_refused_and_an_existing_one_is_reported(lab):
     lab.book("sql", "CREATE SEQUENCE cached INCREMENT BY 0").expect(1, "Use NOCACHE")
     # A sequence's only row holds its options.
     give_cache = (
-        "CREATE SEQUENCE cached INCREMENT BY 0 CACHE 0; INSERT INTO cached VALUES (1, 1, 9999, 1, 0, 1000, 0, 0)"
+        "CREATE SEQUENCE cached INCREMENT BY 0 NOCACHE; INSERT INTO cached VALUES (1, 1, 9999, 1, 0, 1000, 0, 0)"
     )
     lab.book("sql", give_cache).expect(0)
     lab.book("verify", "--only", "08").expect(1, "app.cached", "swarmbook explain cached-sequence")
