@@ -169,7 +169,9 @@ def test_backups_survive_a_recovery_and_a_state_transfer(lab, without_restic):
         lab.machine(node).start()
         lab.machine(node).wait_for_ssh()
     # The new history also gives n3 a full state transfer.
-    lab.book("recover", "--member", "n1", "--yes").expect(0)
+    recover = ("recover", "--member", "n1")
+    (digest,) = re.findall(r"--approve (\S+)", lab.book(*recover).expect(2).err)
+    lab.book(*recover, "--approve", digest).expect(0)
     lab.machine("n3").start()
     until(lambda: lab.book("sql", "--member", "n3", "CREATE TEMPORARY TABLE t (id INT)").code == 0, pause=2)
     lab.machine("n3").sh("docker logs $(docker ps -qf name=galera_n3) 2>&1 | grep -a 'SST received\\|SST succeeded'")
