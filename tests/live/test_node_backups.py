@@ -6,6 +6,7 @@ import re
 import pytest
 
 from .conftest import until
+from .test_recovery import recover_from
 from .writer import ask
 
 pytestmark = pytest.mark.long
@@ -163,18 +164,17 @@ def test_backups_survive_a_recovery_and_a_state_transfer(lab, without_restic):
     sql(lab, "CREATE TABLE before_outage (id INT PRIMARY KEY); INSERT INTO before_outage VALUES (9)")
     sql(lab, "DROP TABLE before_outage")
     (statement,) = lab.book("find-statement", "DROP TABLE before_outage", "--json").expect(0).json
+    marker = "/var/lib/docker/volumes/galera-data/_data/data/removed_by_a_transfer"
+    lab.machine("n3").sh(f"touch {marker}")
     for node in NODES:
         lab.docker.api.kill(lab.machine(node).container)
     for node in NODES[:2]:
         lab.machine(node).start()
         lab.machine(node).wait_for_ssh()
-    # The new history also gives n3 a full state transfer.
-    recover = ("recover", "--member", "n1")
-    (digest,) = re.findall(r"--approve (\S+)", lab.book(*recover).expect(2).err)
-    lab.book(*recover, "--approve", digest).expect(0)
-    lab.machine("n3").start()
-    until(lambda: lab.book("sql", "--member", "n3", "CREATE TEMPORARY TABLE t (id INT)").code == 0, pause=2)
-    lab.machine("n3").sh("docker logs $(docker ps -qf name=galera_n3) 2>&1 | grep -a 'SST received\\|SST succeeded'")
+    recover_from(lab, "n1")
+    lab.machine("n3").start()  # The new history requires a full state transfer.
+    lab.machine("n3").wait_for_ssh()
+    until(lambda: lab.machine("n3").try_sh(f"test -e {marker}")[0] == 1, pause=2)
     lab.book("run").expect(0)
     restore = ("restore", "--only", "app.before_outage", "--into", "app", "--to", statement["before"])
     lab.book(*restore, "--from", "n3").expect(0)
