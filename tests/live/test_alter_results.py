@@ -276,7 +276,7 @@ def test_a_row_change_needs_again_after_an_import_or_a_restore_has_replaced_its_
     alter_file(cluster, "cents.sql", script, "--again", "--yes").expect(0)
     assert everywhere(cluster, "SELECT SUM(cents) FROM t") == "600"
     sql(cluster, "DROP DATABASE app")
-    cluster.book("restore", "--only", "app", "--into", "app").expect(0)
+    cluster.book("restore", "--only", "app", "--into", "app", "--snapshot", "latest").expect(0)
     alter_file(cluster, "cents.sql", script, "--yes").refused(2, "--again")
     alter_file(cluster, "cents.sql", script, "--again", "--yes").expect(0)
     assert everywhere(cluster, "SELECT SUM(cents) FROM t") == "300"

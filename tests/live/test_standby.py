@@ -191,6 +191,8 @@ def test_replication_survives_the_loss_of_the_replica_and_of_its_source_member(t
     assert takes_writes(two.second) == []
     two.second.book("verify", "--quiet").expect(0, " 0 failed; ")
     two.second.book("run", "--only", "20").expect(0)
+    # The former writer is now read-only, so its scheduler takes a first backup.
+    two.second.book("run", "--only", "11").expect(0)
     two.second.book("plan", "--check").expect(0)
     assert (
         f"{two.first.name}/galera"
