@@ -193,7 +193,7 @@ class Agent:
         """If the writer may have to hand over, find its possible successors and the sessions that are in the way."""
         assert poll.row is not None
         requested = poll.row.switchover_target not in ("", OFFERED)
-        if not (requested or self._memory.stopping or not poll.synced):
+        if not (requested or self._memory.stopping or not poll.synced or poll.outvoted):
             self._memory = replace(self._memory, candidates=())
             return
         if requested:
@@ -215,7 +215,12 @@ class Agent:
         poll = self._election.poll(causal=causal)
         self.writer_tasks.scheduler_on = poll.scheduler_on
         progress = self.watchdog.progress
-        poll = replace(poll, holds_locks=progress.holds_locks, lock_wait_s=self.watchdog.lock_wait_s)
+        poll = replace(
+            poll,
+            holds_locks=progress.holds_locks,
+            lock_wait_s=self.watchdog.lock_wait_s,
+            outvoted=self.publisher.schema_monitor.findings.outvoted,
+        )
         if poll.synced and progress.lags and not poll.is_writer:
             # Report the member like a donor, so that it keeps its existing clients and gets no new ones.
             return replace(poll, synced=False, donor=True, local_state="Donor/Desynced")
@@ -279,7 +284,7 @@ class Agent:
             self.writer_tasks.elected.set()
         else:
             self.writer_tasks.elected.clear()
-        refuses_readers = not poll.primary or (elected and self.writer_tasks.other_readers_exist)
+        refuses_readers = not poll.primary or poll.outvoted or (elected and self.writer_tasks.other_readers_exist)
         if refuses_readers:
             reads = 503
         elif poll.synced:

@@ -7,7 +7,8 @@ the buckets whose digests differ.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -89,3 +90,8 @@ def next_verdict(last: Verdict, own: Bucket, others: Sequence[Bucket], *, equal:
     if min(positions) < last.position:
         return Verdict(found & last.differing, found & last.suspected, last.position)
     return Verdict(found & (last.differing | last.suspected), found, max(positions))
+
+
+def is_outvoted(own_digest: str, peer_digests: Iterable[str], *, members: int) -> bool:
+    """Tell whether more than half of the members have the same definitions, and this member has others."""
+    return any(2 * count > members for digest, count in Counter(peer_digests).items() if digest != own_digest)

@@ -70,6 +70,7 @@ class Observation:
         following: The source cluster, if this cluster is a standby. A standby elects a writer but keeps it read-only.
         holds_locks: A session on the member holds locks that would block writes, as a dump does.
         lock_wait_s: Seconds for which sessions have waited for the global read lock, including its request.
+        outvoted: A majority of the members has other definitions than this member.
     """
 
     me: MemberId
@@ -83,6 +84,7 @@ class Observation:
     following: ReplicationSource | None = None
     holds_locks: bool = False
     lock_wait_s: float = 0.0
+    outvoted: bool = False
 
     @property
     def serves(self) -> bool:
@@ -101,7 +103,7 @@ class ElectionState:
         pending_switchover: A switchover target that has not caught up, and the time when that was first seen.
         read_lock_holders: The clients that hold the global read lock. Refreshed together with ``candidates``.
         backup_holds_lock: swarmbook's own backup or state transfer has paused the commits. Refreshed likewise.
-        fence_blocked: A session has blocked a handover since this member was last Synced.
+        fence_blocked: A session has blocked a handover since this member was last Synced and not outvoted.
         locked_since: The time since which a session has held the global read lock.
         offered_term: The term after this member's last one as the writer. It claims first if that is not accepted.
     """
@@ -173,9 +175,8 @@ def _decide_as_writer(observation: Observation, row: ElectionRow, memory: Electi
         unsynced_since = memory.unsynced_since
     else:
         unsynced_since = now
-    memory = replace(
-        memory, unsynced_since=unsynced_since, fence_blocked=memory.fence_blocked and not observation.synced
-    )
+    still_blocked = memory.fence_blocked and (observation.outvoted or not observation.synced)
+    memory = replace(memory, unsynced_since=unsynced_since, fence_blocked=still_blocked)
     if not observation.row_is_current:
         return Decision(Action.CAUSAL_READ, None, "the view has changed", memory)
     if row.switchover_target == OFFERED:
@@ -233,6 +234,8 @@ def _decide_as_writer(observation: Observation, row: ElectionRow, memory: Electi
     lagging = unsynced_since is not None and now - unsynced_since >= MAX_UNSYNCED_S
     if first is not None and lagging and not memory.fence_blocked:
         return Decision(Action.HAND_OVER, first, "the writer is not Synced", memory)
+    if first is not None and observation.outvoted and not memory.fence_blocked:
+        return Decision(Action.HAND_OVER, first, "the writer's definitions differ from the majority's", memory)
     if observation.following is not None:
         return Decision(
             Action.NOTHING if observation.read_only else Action.FENCE, None, "this cluster is a standby", memory
@@ -267,8 +270,9 @@ def _decide_as_reader(observation: Observation, row: ElectionRow, memory: Electi
     else:
         grace_s = 0.0
         why = "there is no writer"
-    # A donor, or a member that is being dumped, claims only after all other members have had their turn.
-    turn = rank if observation.synced and not observation.holds_locks else rank + len(order) + 1
+    # A donor, a member that is being dumped and an outvoted member claim after all others have had their turn.
+    preferred = observation.synced and not observation.holds_locks and not observation.outvoted
+    turn = rank if preferred else rank + len(order) + 1
     if now - since < grace_s + turn * CLAIM_STAGGER_S:
         return Decision(Action.NOTHING, memory=memory)
     return Decision(Action.CLAIM, observation.me, why, memory)

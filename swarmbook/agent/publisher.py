@@ -1,7 +1,7 @@
 """Publish the agent's status over HTTP.
 
     GET /writer   200 writable writer; 404 draining before a handover; 503 not the writer
-    GET /reader   200 Synced; 503 not Synced
+    GET /reader   200 Synced; 503 not Synced, or its definitions differ from the majority's
                   With X-Galera-Cluster: 200 accepts readers; 404 draining; 503 not a reader
     GET /         200 the full status as JSON
     GET /wake     200 poll the server at the full rate for a while, because a handover is about to happen
@@ -163,5 +163,7 @@ class Publisher:
             findings = self.schema_monitor.findings
             divergence = divergence_metrics(findings.differing, findings.uncompared)
             return 200, "\n".join([stall_metric(self._progress()), *outages, *divergence, gauges])
+        if path == "/reader" and self.schema_monitor.findings.outvoted:
+            return 503, status.state
         code = {"/writer": writer, "/reader": reads if cluster else reader}.get(path, 400)
         return code, status.state

@@ -17,7 +17,7 @@ from typing import Any
 from swarmbook.agent import datadir, peers
 from swarmbook.agent.catalog import BUCKETS, Catalog, Snapshot
 from swarmbook.agent.client import Client, ServerError
-from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, Verdict, next_verdict
+from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, Verdict, is_outvoted, next_verdict
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, UNCOMPARED
 from swarmbook.agent.stalls import Progress
@@ -74,10 +74,14 @@ class Markers:
 
 @dataclass(frozen=True)
 class Findings:
-    """The objects whose definitions differ, and the tables whose rows must be compared."""
+    """The objects whose definitions differ, and the tables whose rows must be compared.
+
+    A member is ``outvoted`` from the time at which a majority has other definitions, until its own no longer differ.
+    """
 
     differing: tuple[str, ...] = ()
     uncompared: tuple[str, ...] = ()
+    outvoted: bool = False
 
 
 def _read_bucket(body: Mapping[str, Any]) -> Bucket | None:
@@ -164,11 +168,14 @@ class SchemaMonitor:
             self._last_change = time.monotonic()
             if ["0"] in self._server.query(f"SELECT IS_FREE_LOCK('{INDEX_BUILD_LOCK}');"):
                 self._last_index_build = time.monotonic()
-        self._compare(self._catalog.snapshot)
+        snapshot = self._catalog.snapshot
+        digests = self._comparable_digests()
+        self._compare(snapshot, digests)
         differing = tuple(self._confirmed_names()[:_MAX_LISTED])
         if differing != self.findings.differing:
             log(f"definitions that differ from the other members': {', '.join(differing) or 'none'}")
-            self.findings = replace(self.findings, differing=differing)
+        outvoted = self.findings.outvoted or is_outvoted(snapshot.digest, digests.values(), members=me.size)
+        self.findings = replace(self.findings, differing=differing, outvoted=bool(differing) and outvoted)
 
     def _confirmed_names(self) -> list[str]:
         now = time.monotonic()
@@ -183,20 +190,20 @@ class SchemaMonitor:
         old_versions = [f"the history of {table}" for table in sorted(self._catalog.cascading_versioned_tables)]
         self.findings = replace(self.findings, uncompared=(*tables, *old_versions)[:_MAX_LISTED])
 
-    def _compare(self, snapshot: Snapshot) -> None:
+    def _comparable_digests(self) -> dict[str, str]:
         scope = self.summary()["scope"]
-        summaries = self._peer_summaries()
-        digests = {address: peer.get("digest") for address, peer in summaries.items() if peer.get("scope") == scope}
-        addresses = [address for address, digest in digests.items() if digest]
-        if not addresses:
+        comparable = {address: peer for address, peer in self._peer_summaries().items() if peer.get("scope") == scope}
+        return {address: str(peer["digest"]) for address, peer in comparable.items() if peer.get("digest")}
+
+    def _compare(self, snapshot: Snapshot, digests: Mapping[str, str]) -> None:
+        if not digests:
             return
-        if all(digests[address] == snapshot.digest for address in addresses):
+        if set(digests.values()) == {snapshot.digest}:
             self._verdicts.clear()
             self._read_again.clear()
             return
-        bodies = {
-            address: peers.read_body(answer) for address, answer in peers.fetch(addresses, path="/schema").items()
-        }
+        scope = self.summary()["scope"]
+        bodies = {address: peers.read_body(answer) for address, answer in peers.fetch(digests, path="/schema").items()}
         peer_digests = {
             address: body["digests"]
             for address, body in bodies.items()

@@ -19,6 +19,10 @@ def _statuses(addresses: Iterable[str]) -> list[Mapping[str, Any]]:
     return [status for status in map(peers.read_body, answers.values()) if status.get("fresh") is True]
 
 
+def _is_outvoted(status: Mapping[str, Any]) -> bool:
+    return status.get("schema", {}).get("outvoted") is True
+
+
 def has_caught_up(status: Mapping[str, Any], position: int) -> bool:
     """Tell whether a member has applied a position, and has no lock or fault that would block the writes."""
     # Agents of release 0.3.0 report their position only as part of their progress, and earlier agents not at all.
@@ -38,7 +42,9 @@ def find_successors(poll: Poll, *, stopping: bool) -> dict[str, bool]:
     peers.fetch(filter(None, addresses), path="/wake", timeout_s=peers.BRIEF_TIMEOUT_S)
     deadline = time.monotonic() + _CATCH_UP_TIMEOUT_S
     while True:
-        synced = [status for status in _statuses(addresses) if status.get("reader") is True]
+        synced = [
+            status for status in _statuses(addresses) if status.get("reader") is True and not _is_outvoted(status)
+        ]
         ready = [status for status in synced if has_caught_up(status, poll.position)]
         if ready or not synced or time.monotonic() > deadline:
             return {status["member"]: "position" in status for status in ready}

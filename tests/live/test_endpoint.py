@@ -19,6 +19,7 @@ import pytest
 
 from .conftest import ROOT, Lab, until
 from .generated.comparison import assert_same_as_stock
+from .writer import ask
 
 NODES = ["e1", "e2", "e3"]
 WRITER, READER = 3307, 3308
@@ -502,6 +503,37 @@ def test_a_writer_keeps_committing_if_it_cannot_reach_its_joiner(lab, load):
             until(lambda: len(running.commits) > before + 50, timeout=60, why="the writer is still blocked")
         writer(lab)
     running.assert_no_commit_lost()
+
+
+def test_a_writer_that_alone_has_dropped_a_table_stops_serving(lab):
+    lab.ensure_built()
+
+    def member_at(port):
+        with contextlib.suppress(pymysql.MySQLError):
+            return ask(lab, NODES[0], "SELECT @@wsrep_node_name", at=port)[0][0]
+
+    differing = until(lambda: member_at(WRITER))
+    failing = "CREATE OR REPLACE TABLE report (id INT PRIMARY KEY) SELECT 1 AS id UNION ALL SELECT 1"
+    for statement in (
+        "CREATE TABLE report (id INT PRIMARY KEY)",
+        "INSERT INTO report VALUES (7)",
+        "CREATE PROCEDURE send(statement TEXT) EXECUTE IMMEDIATE statement",
+    ):
+        ask(lab, NODES[0], statement, at=WRITER)
+    with pytest.raises(pymysql.IntegrityError):
+        ask(lab, NODES[0], "CALL send(%s)", failing, at=WRITER)
+    assert ask(lab, NODES[0], "SHOW TABLES LIKE 'report'", at=WRITER) == []
+
+    until(lambda: member_at(WRITER) not in (None, differing), pause=0.5)
+    until(lambda: member_at(READER) not in (None, differing))
+    for node in NODES:
+        for port in (WRITER, READER, READER, READER):
+            assert ask(lab, node, "SELECT id FROM report", at=port) == [(7,)]
+    lab.book("status").expect(1, "definitions differ")
+
+    ask(lab, NODES[0], "DROP TABLE IF EXISTS report", at=WRITER)
+    ask(lab, NODES[0], "DROP PROCEDURE send", at=WRITER)
+    until(lambda: member_at(READER) == differing, pause=0.2)
 
 
 def test_the_kill_drill_passes(lab: Lab) -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from swarmbook.agent.definitions import table_digest
-from swarmbook.agent.drift import Bucket, Digest, Verdict, differing_objects, next_verdict
+from swarmbook.agent.drift import Bucket, Digest, Verdict, differing_objects, is_outvoted, next_verdict
 
 TABLE = "table app.t"
 OLD = Digest("old", "old")
@@ -80,3 +80,11 @@ def test_a_difference_is_reported_once_all_members_have_passed_its_position(late
     first = next_verdict(Verdict(), own, [bucket(NEW, until=7)], equal=0)
     assert (first.differing, first.suspected) == (NONE, {TABLE})
     assert next_verdict(first, own, [later], equal=0).differing == ({TABLE} if named else NONE)
+
+
+@pytest.mark.parametrize(
+    ("peers", "members", "outvoted"),
+    [("bb", 3, True), ("bbba", 5, True), ("b", 2, False), ("b", 3, False), ("bc", 3, False), ("bba", 4, False)],
+)
+def test_a_member_is_outvoted_only_by_a_majority_that_agrees(peers, members, outvoted):
+    assert is_outvoted("a", peers, members=members) is outvoted

@@ -89,6 +89,12 @@ def observed(me: MemberId, writer: MemberId | None, **changes: object) -> Observ
         # A restarted member has a new UUID, so it must claim the writer role like any other member.
         (observed(MemberId("id-a2", A.name), A, view=(MemberId("id-a2", A.name), B, C)), ElectionState(writer_absent=(7, 0.0)), Action.CLAIM),
         (observed(MemberId("id-a2", A.name), B, view=(MemberId("id-a2", A.name), B, C)), ElectionState(writer_absent=(7, 0.0)), Action.NOTHING),
+        # An outvoted writer hands over if it can, and an outvoted reader claims last.
+        (observed(A, A, outvoted=True), ElectionState(candidates=(B.name,)), Action.HAND_OVER),
+        (observed(A, A, outvoted=True), ElectionState(), Action.NOTHING),
+        (observed(A, A, outvoted=True), ElectionState(candidates=(B.name,), fence_blocked=True), Action.NOTHING),
+        (observed(B, A, view=(B, C), outvoted=True), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
+        (observed(B, A, view=(B, C), outvoted=True), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S - 3 * CLAIM_STAGGER_S)), Action.CLAIM),
         # A donor claims only after the other members have had their turn.
         (observed(B, A, view=(B, C), synced=False, donor=True), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S)), Action.NOTHING),
         (observed(B, A, view=(B, C), synced=False, donor=True), ElectionState(writer_absent=(7, 99.9 - CLAIM_GRACE_S - 3 * CLAIM_STAGGER_S)), Action.CLAIM),
