@@ -1,14 +1,17 @@
-"""Compare this checkout with a released commit: a build, commands, write-only throughput, a replay and a backup.
+"""Compare this checkout with a released commit.
 
 Usage: python -m benchmarks.release COMMIT [--nodes 3] [--repeat 3] [--transactions 100000] [--only PART...]
 
 Each side builds its own lab. Both labs keep running, and the measurements alternate between them.
 The replay time is the time of `restore --only` to the last commit, minus that of the same restore without a target.
-The builds run last and one at a time. They are warm only if the images of both sides exist already.
+
+The parts `build`, `test` and `fresh` run one side at a time, with that side's defaults. `test` and `fresh` use the last
+commit instead of the working tree, and run only if they are named. `fresh` removes all of swarmbook's images.
 """
 
 import argparse
 import functools
+import json
 import secrets
 import signal
 import statistics
@@ -20,9 +23,12 @@ from benchmarks.operate import parse_transaction_rate
 from benchmarks.outage import open_lab
 from benchmarks.paired import alternate, ratio_of
 from benchmarks.sizing import sysbench, write_client_files
-from tools.lab import ROOT, Lab, checkout, columns, interrupt, new_lab
+from swarmbook.docker.host_engine import ensure_engine
+from swarmbook.images import remove_images
+from tools.lab import ROOT, Lab, checkout, columns, fresh_clone, interrupt, make, new_lab
 
 _ROWS = 10_000
+_DROPPED_ROWS = 20_000
 _BACKUP_GB = 0.3
 #: The defaults are stated, because earlier releases had others.
 _PARAMS = {
@@ -32,15 +38,42 @@ _PARAMS = {
     "mariadb_sizing": "auto",
     "mariadb_password_plugin": "mysql_native_password",
 }
-_PARTS = ("build", "commands", "run", "writes", "replay", "backup")
+_LAB_PARTS = ("commands", "run", "dropped", "writes", "replay", "backup")
+_DEFAULT_PARTS = (*_LAB_PARTS, "build")
 
 
-def _build(lab: Lab) -> None:
-    lab.update_params(**_PARAMS)
-    lab.run()
+def _prepare_sysbench(lab: Lab) -> None:
     with open_lab(lab):
         write_client_files(lab)
     sysbench(lab.home, _ROWS, "prepare")
+
+
+def _measure_fresh_run(commit: str) -> float:
+    remove_images(ensure_engine())
+    with fresh_clone(commit) as clone:
+        try:
+            return make(clone, "run")
+        finally:
+            make(clone, "destroy")
+
+
+def _measure_dropped_table(lab: Lab) -> float:
+    """Return the time until a dropped table is back. Before 0.7.0, that took three commands."""
+    rows = f"SELECT seq AS id, MD5(seq) AS text FROM seq_1_to_{_DROPPED_ROWS}"  # noqa: S608 - a constant
+    table = f"orders_{secrets.token_hex(4)}"
+    lab.command("sql", f"CREATE TABLE {table} (id INT PRIMARY KEY, text CHAR(32)); INSERT INTO {table} {rows}")
+    lab.command("sql", f"DROP TABLE {table}")
+    if lab.source == ROOT:
+        database = "app"
+        seconds = lab.command("restore", "--only", f"app.{table}", "--into", database)
+    else:
+        database = f"rescue_{table}"
+        seconds = lab.command("archive") + lab.command("find-statement", f"DROP TABLE {table}", "--json")
+        (statement,) = json.loads(lab.output)
+        seconds += lab.command("restore", "--only", f"app.{table}", "--into", database, "--to", statement["before"])
+    lab.command("sql", "--root", "--json", f"SELECT COUNT(*) AS n FROM {database}.{table}")  # noqa: S608 - own names
+    assert json.loads(lab.output) == [{"n": _DROPPED_ROWS}]
+    return seconds
 
 
 def _measure_build(nodes: int, source: Path) -> float:
@@ -97,7 +130,8 @@ def _compare[Side](title: str, sides: Sequence[Side], repeat: int, measure: Call
 def _compare_labs(labs: Sequence[Lab], parts: Sequence[str], repeat: int, transactions: int) -> list[list[str]]:
     """Build both labs, and return the rows of the parts that need a running cluster."""
     for lab in labs:
-        _build(lab)
+        lab.update_params(**_PARAMS)
+        lab.run()
     rows = []
     if "commands" in parts:
         commands: dict[str, Callable[[Lab], float]] = {
@@ -108,6 +142,12 @@ def _compare_labs(labs: Sequence[Lab], parts: Sequence[str], repeat: int, transa
         rows += [_compare(f"{name}, seconds", labs, 3 * repeat, run) for name, run in commands.items()]
     if "run" in parts:
         rows.append(_compare("repeat run, seconds", labs, 2 * repeat, Lab.run))
+    if "dropped" in parts:
+        labs[1].command("backup")
+        rows.append(_compare("dropped table, seconds", labs, repeat, _measure_dropped_table))
+    if {"writes", "replay"} & set(parts):
+        for lab in labs:
+            _prepare_sysbench(lab)
     if "writes" in parts:
         # These rounds are short and vary most.
         rows.append(_compare("write-only transactions per second", labs, 3 * repeat, _measure_writes))
@@ -129,17 +169,27 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, default=3, metavar="N", help="nodes per lab (default: 3)")
     parser.add_argument("--repeat", type=int, default=3, metavar="N", help="rounds (default: 3)")
     parser.add_argument("--transactions", type=int, default=100_000, metavar="N", help="to replay (default: 100000)")
-    parser.add_argument("--only", nargs="+", choices=_PARTS, default=_PARTS)
+    parser.add_argument("--only", nargs="+", choices=(*_DEFAULT_PARTS, "test", "fresh"), default=_DEFAULT_PARTS)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, interrupt)
     rows = [["", "this checkout", options.commit, "ratio (95% interval)"]]
     with checkout(options.commit) as source:
-        if set(options.only) != {"build"}:
+        if set(options.only) & set(_LAB_PARTS):
             with new_lab(options.nodes) as current, new_lab(options.nodes, source) as released:
                 rows += _compare_labs((current, released), options.only, options.repeat, options.transactions)
         if "build" in options.only:
             build = functools.partial(_measure_build, options.nodes)
-            rows.append(_compare("warm build, seconds", (ROOT, source), options.repeat, build))
+            alternate((ROOT, source), 1, build)  # builds the images
+            rows.append(_compare("build with images, seconds", (ROOT, source), options.repeat, build))
+        if "test" in options.only:
+            with checkout("HEAD") as clone:
+                for side in (clone, source):
+                    make(side, ".venv/.ready-dev")
+                rows.append(
+                    _compare("make test, seconds", (clone, source), options.repeat, lambda side: make(side, "test"))
+                )
+    if "fresh" in options.only:
+        rows.append(_compare("fresh make run, seconds", ("HEAD", options.commit), options.repeat, _measure_fresh_run))
     print(columns(rows))
 
 

@@ -34,13 +34,36 @@ def managers_for(nodes: int) -> int:
 
 
 @contextlib.contextmanager
-def checkout(commit: str) -> Iterator[Path]:
-    """Extract a commit to a temporary directory, with its bytecode cache."""
+def fresh_clone(commit: str) -> Iterator[Path]:
+    """Clone a commit into a temporary directory."""
     with tempfile.TemporaryDirectory() as folder:
-        archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
-        subprocess.run(["tar", "-x"], cwd=folder, input=archive, check=True)
-        subprocess.run([sys.executable, "-m", "compileall", "-qq", "swarmbook"], cwd=folder, check=True)
+        commit_id = _git("rev-parse", "--verify", commit)
+        subprocess.run(["git", "clone", "--quiet", "--no-checkout", ROOT, folder], check=True)
+        subprocess.run(["git", "checkout", "--quiet", "--detach", commit_id], cwd=folder, check=True)
         yield Path(folder)
+
+
+def make(clone: Path, *arguments: str) -> float:
+    """Run ``make`` in a clone with the Python version of its commit, and return the wall time."""
+    # Releases without that file ran on Python 3.14 at most.
+    python = [] if (clone / ".python-version").exists() else ["PYTHON=python3.14"]
+    environment = {key: value for key, value in os.environ.items() if not key.startswith(("MAKE", "SWARMBOOK_"))}
+    began = time.monotonic()
+    done = subprocess.run(
+        ["make", *python, *arguments], cwd=clone, env=environment, input="", capture_output=True, text=True, check=False
+    )
+    if done.returncode:
+        raise Failed(f"make {' '.join(arguments)}", done.returncode, done.stdout + done.stderr)
+    return time.monotonic() - began
+
+
+@contextlib.contextmanager
+def checkout(commit: str) -> Iterator[Path]:
+    """Clone a commit, with its own environment and its bytecode cache."""
+    with fresh_clone(commit) as clone:
+        make(clone, ".venv/.ready")
+        subprocess.run([clone / ".venv/bin/python", "-m", "compileall", "-qq", "swarmbook"], cwd=clone, check=True)
+        yield clone
 
 
 def columns(rows: Sequence[Sequence[str]], left: Sequence[int] = (0,)) -> str:
@@ -88,6 +111,7 @@ class Lab:
 
     def __init__(self, nodes: int, source: Path = ROOT) -> None:
         self.nodes, self.managers, self.source = nodes, managers_for(nodes), source
+        self.programs = Path(sys.executable).parent if source == ROOT else source / ".venv" / "bin"
         self.name = f"bench-{secrets.token_hex(3)}"
         self.home = Path(tempfile.mkdtemp(prefix="swarmbook-bench-"))
         (self.home / "notebooks").symlink_to(source / "notebooks")
@@ -112,16 +136,20 @@ class Lab:
         Raises:
             Failed: The exit code was not 0.
         """
-        program = Path(sys.executable).with_name("swarmbook")
-        return self._execute(f"swarmbook {verb}", [str(program), verb, str(self.params), *options])
+        return self.execute(f"swarmbook {verb}", [str(self.programs / "swarmbook"), verb, str(self.params), *options])
 
     def python(self, code: str) -> float:
         """Like :meth:`command`, for a Python program."""
-        return self._execute("python", [sys.executable, "-c", code])
+        return self.execute("python", [str(self.programs / "python"), "-c", code])
 
-    def _execute(self, title: str, command: Sequence[str]) -> float:
+    @property
+    def output(self) -> str:
+        """The output of the last command."""
+        return (self.home / "output.txt").read_text("utf-8", "replace")
+
+    def execute(self, title: str, command: Sequence[str]) -> float:
+        """Like :meth:`command`, for any program."""
         environment = {key: value for key, value in os.environ.items() if not key.startswith("SWARMBOOK_")}
-        environment["PYTHONPATH"] = str(self.source)
         log = self.home / "output.txt"
         self.calls.write_text("")
         began = time.monotonic()
@@ -149,7 +177,7 @@ class Lab:
                         child.wait()
                 raise
         if code:
-            raise Failed(f"{title} ({self.nodes} nodes)", code, log.read_text("utf-8", "replace"))
+            raise Failed(f"{title} ({self.nodes} nodes)", code, self.output)
         return time.monotonic() - began
 
     def run(self) -> float:
