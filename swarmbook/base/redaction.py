@@ -39,6 +39,7 @@ _JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{40,60}-[0-9a-z]{20,30}")
 _PARTIAL_JOIN_TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{0,60}(?:-[0-9a-z]{0,29})?")
 _JOIN_TOKEN_PREFIX = "SWMTKN-1-"  # noqa: S105 - a public prefix
 _JOIN_TOKEN_LENGTH = 101
+_MAX_CLEAN_TEXTS = 50_000
 
 
 def _base64_forms(data: bytes) -> Iterator[str]:
@@ -184,10 +185,13 @@ class SecretFinder:
         self._sorted_needles: list[str] = []
         #: The unwrapped secrets that contain each anchor, with the anchor's offset.
         self._anchors: dict[str, list[tuple[str, int]]] = {}
+        #: The hashes of the texts that hold no secret. A notebook is saved, and searched again, at every cell.
+        self._clean: set[int] = set()
         self.max_match_length = _JOIN_TOKEN_LENGTH
 
     def add(self, needles: Collection[str]) -> None:
         """Register all encoded forms of one secret."""
+        self._clean.clear()
         new = sorted(set(needles) - self._needles, key=len)
         self._needles.update(new)
         self.max_match_length = max(self.max_match_length, *map(len, new), 0) if new else self.max_match_length
@@ -206,6 +210,7 @@ class SecretFinder:
             value = url["password"] or url["path"]
             if not url["password"] and len(value) < MIN_PIECE_LENGTH:
                 return
+        self._clean.clear()
         secret = _unwrapped(value)
         for offset in range(0, len(secret) - _ANCHOR_LENGTH + 1, _ANCHOR_STEP):
             self._anchors.setdefault(secret[offset : offset + _ANCHOR_LENGTH], []).append((secret, offset))
@@ -230,16 +235,25 @@ class SecretFinder:
 
     def mask(self, text: str, names: Collection[str] = ()) -> str:
         """Mask every secret in a text, merging overlapping matches. A match within one of ``names`` is not masked."""
-        return self.mask_all_but_tail(text, 0, names)[0]
+        return self.mask_all_but_tail(text, 0, names)[0] if self.may_contain_secret(text) else text
 
-    def may_contain_secret(self, text: str) -> bool:
-        """Tell whether a text may need masking. False positives are possible, but false negatives are not."""
-        return (
-            _JOIN_TOKEN_PREFIX in text
-            or "PRIVATE KEY-----" in text
-            or any(probe in text for probe in self._shortest_needles)
-            or bool(self._pieces(text))
-        )
+    def may_contain_secret(self, *texts: str) -> bool:
+        """Tell whether any text may need masking. False positives are possible, but false negatives are not."""
+        unknown = [text for text in texts if hash(text) not in self._clean]
+        if not unknown:
+            return False
+        joined = "\0".join(unknown)
+        if (
+            _JOIN_TOKEN_PREFIX in joined
+            or "PRIVATE KEY-----" in joined
+            or any(map(joined.__contains__, self._shortest_needles))
+            or self._pieces(joined)
+        ):
+            return True
+        if len(self._clean) > _MAX_CLEAN_TEXTS:
+            self._clean.clear()
+        self._clean.update(map(hash, unknown))
+        return False
 
     def spans(self, text: str, names: Collection[str] = ()) -> list[tuple[int, int]]:
         """List the ranges of all matches in order, merging overlaps. Matches within one of ``names`` are omitted."""

@@ -220,10 +220,10 @@ def mask_data(data: Any, *, keys: bool = True) -> Any:
 
 def may_contain_secret(data: Any, *, keys: bool = True) -> bool:
     """Check all strings in nested data in one quick pass. False positives are possible, but false negatives are not."""
-    text = "\n".join(_strings_in(data, keys))
+    texts = list(_strings_in(data, keys))
     with _lock:
         finder = _current_finder()
-        return finder is not None and finder.may_contain_secret(text)
+        return finder is not None and finder.may_contain_secret(*texts)
 
 
 def _strings_in(data: Any, keys: bool) -> Iterator[str]:

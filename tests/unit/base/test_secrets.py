@@ -482,3 +482,12 @@ def test_the_host_of_a_secret_url_stays_readable() -> None:
     Secret("dsn", "mysql://app:Zq81mmPo02kkLw93@db.example.com/sales_database")
     public = "https://hooks.example.com db.example.com/sales_database"
     assert mask(f"{public} {LONG_SECRET[:20]}, Zq81mmPo02kkL") == f"{public} {MASK}, {MASK}"
+
+
+def test_a_text_that_was_found_clean_is_masked_once_its_secret_is_registered():
+    text = "the password is kq7Zr2mXv9Lp"
+    assert mask(text) == text
+    assert mask_data([text]) == [text]
+    register("kq7Zr2mXv9Lp")
+    assert mask(text) == "the password is ********"
+    assert mask_data([text]) == ["the password is ********"]
