@@ -4,9 +4,11 @@ import contextlib
 import getpass
 import hashlib
 import socket
+import threading
 import uuid
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from weakref import WeakKeyDictionary
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import LockHeld
@@ -18,6 +20,34 @@ from swarmbook.ssh.lease import LEASE_TIMEOUT_S, Lease
 from swarmbook.state.cluster import Cluster
 
 _EXPIRY_MARGIN_S = 30
+#: Seconds for which a runbook keeps the locks after a step. For a short step, locking takes as long as the change.
+_KEEP_S = 0.3
+
+
+class _KeptLeases:
+    """The leases of a finished step. They are released soon, unless the next step takes them first."""
+
+    def __init__(self, leases: dict[str, Lease]) -> None:
+        self._leases = leases
+        self._lock = threading.Lock()
+        self._timer = threading.Timer(_KEEP_S, self._release)
+        self._timer.daemon = True
+        self._timer.start()
+
+    def take(self) -> dict[str, Lease]:
+        """Return the leases that are still held."""
+        self._timer.cancel()
+        with self._lock:
+            leases, self._leases = self._leases, {}
+        return {name: lease for name, lease in leases.items() if lease.is_held}
+
+    def _release(self) -> None:
+        with self._lock:
+            while self._leases:
+                self._leases.popitem()[1].release()
+
+
+_kept: WeakKeyDictionary[Book, _KeptLeases] = WeakKeyDictionary()
 
 
 def _folder_id(cluster: Cluster) -> str:
@@ -45,9 +75,9 @@ def lock_nodes(book: Book, what: str) -> Iterator[None]:
         return
     since = datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     holder = f"{getpass.getuser()}@{socket.gethostname()}: {what}, since {since}"
-    hosts = {host.name: host for host in book.asked}
     folder = _folder_id(book.cluster)
-    held: dict[str, Lease] = {}
+    held = _kept.pop(book).take() if book in _kept else {}
+    hosts = {host.name: host for host in book.asked if host.name not in held}
 
     def acquire(host: Host) -> Lease:
         def try_lock() -> tuple[bool, str]:
@@ -77,5 +107,8 @@ def lock_nodes(book: Book, what: str) -> Iterator[None]:
                 code=Code.LOCK_HELD,
             )
         yield
+        if book.notebook is not None and not book.interactive:
+            _kept[book] = _KeptLeases(held)
+            held = {}
     finally:
         fan_out(Lease.release, held, MAX_CONCURRENT_HOSTS)

@@ -86,6 +86,11 @@ class Lease:
         else:
             self.release()
 
+    @property
+    def is_held(self) -> bool:
+        """Whether this run has acquired the lease, and its session is still open."""
+        return self.holder is None and not (self._channel.closed or self._channel.eof_received)
+
     def _send_heartbeats(self) -> None:
         with contextlib.suppress(OSError, EOFError):
             while not self._released.wait(_HEARTBEAT_S):

@@ -7,15 +7,13 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from types import SimpleNamespace
-from typing import cast
+from unittest.mock import Mock
 
 import pytest
 
 from swarmbook.base.codes import Code
 from swarmbook.base.wait import wait_for
 from swarmbook.book import lease as held
-from swarmbook.book.book import Book
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.transcript import Transcript
 from swarmbook.ssh import lease
@@ -134,8 +132,22 @@ def test_an_unexpected_lease_response_is_reported(take: Callable[..., Lease], tm
         take("me")
 
 
-def fake_book(fleet: Fleet, cluster: Cluster) -> Book:
-    return cast("Book", SimpleNamespace(asked=list(fleet), cluster=cluster, standalone=False))
+def fake_book(fleet, cluster, notebook=None):
+    return Mock(asked=list(fleet), cluster=cluster, standalone=False, notebook=notebook, interactive=False)
+
+
+def test_a_runbook_keeps_its_lease_between_two_steps_unless_its_session_has_ended(take, fleet, monkeypatch):
+    book = fake_book(fleet(), Cluster("lab"), notebook="job.ipynb")
+    Cluster("lab").folder.mkdir(parents=True, exist_ok=True)
+    with monkeypatch.context() as patch:
+        patch.setattr(held, "_KEEP_S", 600)
+        for step in ("first", "second"):
+            with held.lock_nodes(book, step):
+                assert "first" in take("another").holder
+    book.asked[0].close()
+    with held.lock_nodes(book, "third"):
+        assert "third" in take("another").holder
+    assert acquire_when_free(take).holder is None
 
 
 @pytest.mark.slow
