@@ -326,15 +326,18 @@ def warm(*numbers: str) -> None:
     """Import the modules that notebooks need, so that kernels forked from this process start faster.
 
     Args:
-        numbers: The notebook numbers; all by default.
+        numbers: The built-in notebooks whose steps are imported too.
     """
-    import docker  # noqa: F401
     import fabric  # noqa: F401
+
+    if not numbers:
+        return
+    import docker  # noqa: F401
     import pymysql  # noqa: F401
 
-    for number in numbers or PHASES:
+    for number in numbers:
         for step in phase_of(number).steps:
             importlib.import_module(f"swarmbook.phases.{step.module}")
-    for module in ("provision",) if numbers else ("provision", "swarm", "consul", "galera"):
+    for module in ("provision", "swarm", "consul", "galera") if numbers[1:] else ("provision",):
         importlib.import_module(f"swarmbook.{module}")
     importlib.import_module("swarmbook.phases.explore")

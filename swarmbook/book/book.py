@@ -17,9 +17,6 @@ from swarmbook.base.proxies import register_proxy_passwords
 from swarmbook.base.secrets import Secret, mask
 from swarmbook.base.sql_text import looks_like_query
 from swarmbook.book.display import display
-from swarmbook.book.result import StepResult
-from swarmbook.book.shell_text import refuse_unclosed_here_document
-from swarmbook.model.change import Change
 from swarmbook.model.names import exempt_names_from_masking
 from swarmbook.model.node import Endpoint, Node
 from swarmbook.model.notebooks import UserNotebook
@@ -28,16 +25,19 @@ from swarmbook.model.rundir import RunFolder
 from swarmbook.model.transcript import Transcript
 from swarmbook.params import Params
 from swarmbook.params.standalone import host_names
-from swarmbook.render.changes import sentence
-from swarmbook.render.widgets import confirm_box, is_interactive_kernel
 from swarmbook.ssh.channel import CommandStreams
 from swarmbook.ssh.commands import Script, user_command
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, Fleet, fan_out
 from swarmbook.ssh.hosts import DEFAULT_TIMEOUT_S, ChangeRefused, Host, Output
-from swarmbook.ssh.routes import RouteSettings
-from swarmbook.ssh.standalone import StandaloneHost, with_openssh_defaults
 from swarmbook.state.cluster import Cluster
 lazy from swarmbook.book.command_output import COLUMNS, CommandOutput
+lazy from swarmbook.book.result import StepResult
+lazy from swarmbook.book.shell_text import refuse_unclosed_here_document
+lazy from swarmbook.model.change import Change
+lazy from swarmbook.render.changes import sentence
+lazy from swarmbook.render.widgets import confirm_box, is_interactive_kernel
+lazy from swarmbook.ssh.routes import RouteSettings
+lazy from swarmbook.ssh.standalone import StandaloneHost, with_openssh_defaults
 
 # The runbook core must not import these modules. Their names are quoted, so that inspect.signature does not fail.
 # ruff: noqa: UP037

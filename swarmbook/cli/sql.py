@@ -21,8 +21,8 @@ from swarmbook.cli.common import (
     with_parameters,
 )
 from swarmbook.cli.completion import node_names
-from swarmbook.cli.status import exec_openssh
 from swarmbook.params import Params
+lazy from swarmbook.cli.status import exec_openssh
 lazy from swarmbook.components.galera.client import Client
 lazy from swarmbook.components.sql.splitting import for_client, with_original_line_ends
 lazy from swarmbook.record.access_log import record_access

@@ -4,7 +4,9 @@ import json
 import os
 import platform
 import pwd
+import re
 import sys
+from functools import cache
 from importlib import metadata
 
 from swarmbook import __version__
@@ -27,12 +29,28 @@ def kernel_sbom(interpreter: str, version: str, import_path: list[str]) -> str:
     return json.dumps(cyclonedx(subject, _packages(import_path)), indent=1) + "\n"
 
 
+@cache  # a process keeps the versions that it has imported
+def dependency_versions() -> dict[str, str]:
+    """Return the versions of swarmbook's direct dependencies, by name."""
+    try:
+        requirements = metadata.requires("swarmbook") or []
+    except metadata.PackageNotFoundError:
+        requirements = []
+    names = (re.split(r"[^A-Za-z0-9._-]", text, maxsplit=1)[0] for text in requirements if "extra ==" not in text)
+    installed = {name: next(iter(metadata.distributions(name=name)), None) for name in sorted(names)}
+    return {name: _headers(distribution)["Version"] for name, distribution in installed.items() if distribution}
+
+
+def _headers(distribution: metadata.Distribution) -> dict[str, str]:
+    # A full parse of every METADATA file, with its description, would take a second.
+    text = distribution.read_text("METADATA") or distribution.read_text("PKG-INFO") or ""
+    return dict(line.partition(": ")[::2] for line in text.partition("\n\n")[0].splitlines())
+
+
 def _packages(import_path: list[str]) -> list[Component]:
     components = []
     for distribution in metadata.distributions(path=import_path):
-        # Parse only the headers. A full parse of METADATA, with its description, would take a second.
-        text = distribution.read_text("METADATA") or distribution.read_text("PKG-INFO") or ""
-        head = dict(line.partition(": ")[::2] for line in text.partition("\n\n")[0].splitlines())
+        head = _headers(distribution)
         if head.get("Name") and head.get("Version"):
             components.append(Component.python(head["Name"], head["Version"]))
     return components

@@ -5,15 +5,12 @@ import hashlib
 import json
 import os
 import platform
-import re
 import shlex
 import socket
 import subprocess
 import sys
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict
-from functools import cache
-from importlib import metadata
 from pathlib import Path
 from typing import Any
 
@@ -30,7 +27,7 @@ from swarmbook.model.results import SentRequest, sent_requests, unknown_effects_
 from swarmbook.record import environment
 from swarmbook.record.approval_file import SignedApproval
 from swarmbook.record.chain import attribution, links_to_earlier_runs
-from swarmbook.record.environment import user
+from swarmbook.record.environment import dependency_versions, user
 from swarmbook.record.journal import Journal
 from swarmbook.record.kernel_report import KernelReport
 from swarmbook.record.manifest import seal
@@ -54,7 +51,7 @@ def run_context(root: Path) -> dict[str, Any]:
         "python": platform.python_version(),
         "interpreter": sys.executable,
         "platform": platform.platform(),
-        "packages": _dependency_versions(),
+        "packages": dependency_versions(),
     }
 
 
@@ -75,23 +72,6 @@ def _git_state(root: Path) -> dict[str, Any] | None:
     except OSError, subprocess.SubprocessError:
         # Git is not installed, or the repository is missing or belongs to another user.
         return None
-
-
-@cache  # a process keeps the versions that it has imported
-def _dependency_versions() -> dict[str, str]:
-    try:
-        requirements = metadata.requires("swarmbook") or []
-    except metadata.PackageNotFoundError:
-        requirements = []
-    versions = {}
-    for requirement in requirements:
-        name = re.split(r"[^A-Za-z0-9._-]", requirement, maxsplit=1)[0]
-        if "extra ==" not in requirement:
-            try:
-                versions[name] = metadata.version(name)
-            except metadata.PackageNotFoundError:
-                continue
-    return dict(sorted(versions.items()))
 
 
 class RunRecorder:

@@ -17,7 +17,6 @@ import time
 from typing import Any
 
 from swarmbook.base.process import blocked_imports
-from swarmbook.model.registry import Kind, phase_numbers
 
 #: Seconds between checks for exited kernels. An exit normally closes the kernel's pipe to this server, but polling is
 #: still needed because a child process of the kernel can keep that pipe open.
@@ -31,9 +30,8 @@ def serve(preload: bool = True) -> None:
     # Garbage collection would only slow the imports down. Each kernel enables it again.
     gc.disable()
     if preload:
-        # Import only the first phase's modules now, which takes about as long as the runner's own startup. Importing
-        # the modules of all phases would delay the first notebook.
-        _preload_modules(phase_numbers(Kind.BUILD)[0])
+        # The notebooks are not known yet. What they all need takes about as long as the runner's own startup.
+        _preload_modules()
     # A headless notebook needs no debugger, and importing it takes a tenth of a second.
     with blocked_imports("debugpy"):
         from ipykernel.kernelapp import launch_new_instance
@@ -41,7 +39,7 @@ def serve(preload: bool = True) -> None:
         with contextlib.suppress(ImportError):  # otherwise each kernel would retry this import
             importlib.import_module("ipykernel.debugger")
 
-    request = _serve_until_forked(preload)
+    request = _serve_until_forked()
     # Exclude existing objects from garbage collection, so that their memory pages stay shared with the forked kernels.
     gc.freeze()
     gc.enable()
@@ -50,7 +48,7 @@ def serve(preload: bool = True) -> None:
 
 
 def _preload_modules(*numbers: str) -> None:
-    """Import the modules that the given notebooks need; by default those of all notebooks."""
+    """Import the modules that the given notebooks need, and those that every runbook needs."""
     # Ignore import errors here, because the notebook's own import reports them.
     with contextlib.suppress(Exception):
         importlib.import_module("swarmbook.notebook").warm(*numbers)
@@ -73,7 +71,7 @@ def _exit_code(pid: int) -> int | None:
     return exit_info.si_status if exit_info.si_code == os.CLD_EXITED else -exit_info.si_status
 
 
-def _serve_until_forked(preload: bool) -> dict[str, Any]:
+def _serve_until_forked() -> dict[str, Any]:
     """Serve requests. In each forked child, return the request that created it."""
     # Maps each kernel's PID to the read end of its pipe, or to -1 once the kernel has closed the pipe.
     kernels: dict[int, int] = {}
@@ -110,6 +108,9 @@ def _serve_until_forked(preload: bool) -> dict[str, Any]:
                 # The PID may be unknown, if an earlier server forked the kernel.
                 released |= {request["release"]} & {*kernels, *zombies}
                 continue
+            if "preload" in request:
+                _preload_modules(*request["preload"])
+                continue
             read_end, write_end = os.pipe()
             pid = os.fork()
             if pid == 0:
@@ -120,10 +121,6 @@ def _serve_until_forked(preload: bool) -> dict[str, Any]:
             os.close(write_end)
             kernels[pid] = read_end
             _send_message(order=request["number"], pid=pid)
-        # The first kernel has been forked, so importing the other phases no longer delays it.
-        if preload:
-            preload = False
-            _preload_modules()
 
 
 def _set_up_child(request: dict[str, Any]) -> None:

@@ -14,7 +14,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 lazy import asyncio
 
@@ -32,7 +32,7 @@ class ForkServer:
     """The client side of the fork server. A request starts the server if it is not running.
 
     ``env`` is the server's environment. All kernels inherit any values that modules read from ``env`` on import.
-    With ``preload``, the server also imports the modules of the built-in notebooks.
+    With ``preload``, the server also imports the modules that every runbook needs.
     """
 
     def __init__(self, env: Mapping[str, str], *, preload: bool = True) -> None:
@@ -69,9 +69,16 @@ class ForkServer:
 
     def release(self, pid: int) -> None:
         """Let the server reap a kernel once it has exited. The PID must not be signalled afterwards."""
-        with self._lock, contextlib.suppress(OSError, ValueError):  # a server that has exited has no zombies
+        self._notify({"release": pid})
+
+    def preload(self, numbers: Sequence[str]) -> None:
+        """Let the server import the modules of these built-in notebooks, for the kernels that it forks later."""
+        self._notify({"preload": numbers})
+
+    def _notify(self, message: Mapping[str, object]) -> None:
+        with self._lock, contextlib.suppress(OSError, ValueError):  # the server may have exited
             if self._process is not None and self._process.stdin is not None:
-                self._process.stdin.write(json.dumps({"release": pid}).encode() + b"\n")
+                self._process.stdin.write(json.dumps(message).encode() + b"\n")
                 self._process.stdin.flush()
 
     def start(self) -> None:

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Coroutine, Mapping
+from collections.abc import Coroutine, Mapping, Sequence
 from pathlib import Path
 from queue import Empty
 from typing import Any
@@ -253,6 +253,7 @@ class KernelPool:
         notebooks: The number of notebooks to run. No more kernels than this are warmed.
         warm_up: Code to run silently in each kernel before its notebook, or None.
         forks: A fork server that the caller shares between pools, and closes.
+        phases: The numbers of the built-in notebooks among them, in order.
     """
 
     def __init__(
@@ -263,7 +264,9 @@ class KernelPool:
         notebooks: int = 1,
         warm_up: str | None = WARM_UP_SCRIPT,
         forks: ForkServer | None = None,
+        phases: Sequence[str] = (),
     ) -> None:
+        self._phases = phases
         self._env = dict(env or {})
         self._cwd = os.fspath(cwd) if cwd is not None else None
         self._left = notebooks
@@ -318,6 +321,9 @@ class KernelPool:
         folder.mkdir(mode=0o700)
         if self._forks is None and self._forked:
             self._forks = fork_server({**os.environ, **self._env})
+        # Importing the modules of all phases at once would delay the first notebook.
+        if self._forks is not None and self._phases and self._count <= 2:
+            self._forks.preload(self._phases[:1] if self._count == 1 else self._phases)
         kernel = Kernel(name, folder, self._forks)
         self._alive.add(kernel)
         shared = self._socket_folder() / "lately"

@@ -238,8 +238,9 @@ def run_notebooks(
 
     warm_up = None if all(chapter.own and chapter.own.is_plain for chapter in chapters) else WARM_UP_SCRIPT
     forks = batch.forks if batch else None
+    phases = [chapter.number for chapter in chapters if chapter.own is None]
     with contextlib.nullcontext(batch.stop) if batch else StopSignals() as stop:
-        with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up, forks=forks) as pool:
+        with KernelPool(env=env, cwd=cwd, notebooks=len(chapters), warm_up=warm_up, forks=forks, phases=phases) as pool:
             if chapters:
                 pool.warm(chapters[0].kernel or DEFAULT_KERNEL)  # the first kernel boots while the notebooks are read
             evidence.run_began(chapters, _recorded_parameters(chapters), _unused_keys(chapters))

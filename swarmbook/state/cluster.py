@@ -24,6 +24,7 @@ import shutil
 import socket
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import asdict
@@ -59,6 +60,27 @@ SALT_NAME = "secret-name-salt"
 _LOCK_ENV = "SWARMBOOK_LOCK_OWNER"
 
 
+class _Staging:
+    """A temporary copy of a cluster's keys and secrets. It is filled on first use, because most steps need none."""
+
+    def __init__(self, source: Path, copy: Path) -> None:
+        self._source = source
+        self._copy = copy
+        self._lock = threading.Lock()
+        #: The copied files; None until the first use.
+        self.before: Mapping[Path, bytes] | None = None
+
+    def folder(self) -> Path:
+        """Return the copy."""
+        with self._lock:
+            if self.before is None:
+                for name in ("pki", "secrets"):
+                    if (self._source / name).is_dir():
+                        shutil.copytree(self._source / name, self._copy / name, dirs_exist_ok=True)
+                self.before = _read_files(self._copy)
+        return self._copy
+
+
 class Cluster:
     """A named cluster, whose state is stored in its folder."""
 
@@ -66,7 +88,7 @@ class Cluster:
         self.name = name
         self.root = root or home()
         self.folder = self.root / "clusters" / name
-        self._staging: Path | None = None
+        self._staging: _Staging | None = None
         self._lock: filelock.FileLock | None = None
 
     # -- inventory ---------------------------------------------------------------------------------------------
@@ -262,12 +284,16 @@ class Cluster:
     @property
     def pki_folder(self) -> Path:
         """The directory of CAs and certificates."""
-        return (self._staging or self.folder) / "pki"
+        return self._working_folder / "pki"
 
     @property
     def secrets_folder(self) -> Path:
         """The directory of generated secrets."""
-        return (self._staging or self.folder) / "secrets"
+        return self._working_folder / "secrets"
+
+    @property
+    def _working_folder(self) -> Path:
+        return self._staging.folder() if self._staging else self.folder
 
     @contextlib.contextmanager
     def read_only(self) -> Iterator[None]:
@@ -287,21 +313,19 @@ class Cluster:
             yield lambda: None
             return
         with tempfile.TemporaryDirectory(prefix="swarmbook-") as staging:
-            self._staging = Path(staging)
-            for folder in ("pki", "secrets"):
-                if (self.folder / folder).is_dir():
-                    shutil.copytree(self.folder / folder, self._staging / folder)
-            before = _read_files(self._staging)
+            self._staging = _Staging(self.folder, Path(staging))
             try:
-                yield lambda: self._commit(before)
+                yield self._commit
             finally:
                 self._staging = None
 
-    def _commit(self, before: Mapping[Path, bytes]) -> None:
+    def _commit(self) -> None:
         """Copy the staged changes into the folder, and end the staging."""
-        staging, self._staging = self._staging, None
-        if staging is None:
+        staged, self._staging = self._staging, None
+        if staged is None or staged.before is None:
             return
+        before = staged.before
+        staging = staged.folder()
         files = _read_files(staging)
         # After an interruption, the old password must still exist, and so must the files that a CA's state names.
         for path in sorted(files, key=lambda path: (path.suffix != PREVIOUS_SUFFIX, path.suffix == ".json")):

@@ -5,8 +5,8 @@ import secrets
 from collections.abc import Iterator
 from typing import Any
 
-import pymysql
-from pymysql.constants import CLIENT, FIELD_TYPE
+lazy import pymysql
+lazy from pymysql.constants import CLIENT, FIELD_TYPE
 
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import UsageError, WorldError
@@ -15,9 +15,9 @@ from swarmbook.components.galera.agents import serving_writer_with_status
 from swarmbook.components.galera.members import member_name, running_containers_probe, service_name
 from swarmbook.components.galera.root_session import socket_command
 from swarmbook.components.galera.sql import address_of, application_password
-from swarmbook.net.sql import Connection, Content, Recording, connect_through_stream
 from swarmbook.ssh.channel import CommandStreams, Output, Sink
 from swarmbook.ssh.commands import Script, sh
+lazy from swarmbook.net.sql import Connection, Content, Recording, connect_through_stream
 lazy from swarmbook.net.tls import FixedHostnameContext
 lazy from swarmbook.state.pki import Purpose
 
@@ -36,11 +36,11 @@ exec @{client}
 
 _NOT_READY = "(SELECT VARIABLE_VALUE = 'OFF' FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_ready')"
 
-#: The types that JSON can represent. All other values keep the server's text.
-_JSON_TYPES: dict[Any, Any] = {
-    **dict.fromkeys((FIELD_TYPE.TINY, FIELD_TYPE.SHORT, FIELD_TYPE.INT24, FIELD_TYPE.LONG, FIELD_TYPE.LONGLONG), int),
-    **dict.fromkeys((FIELD_TYPE.FLOAT, FIELD_TYPE.DOUBLE), float),
-}
+
+def _json_types() -> dict[Any, Any]:
+    """Return the converters for the types that JSON can represent. All other values keep the server's text."""
+    integers = (FIELD_TYPE.TINY, FIELD_TYPE.SHORT, FIELD_TYPE.INT24, FIELD_TYPE.LONG, FIELD_TYPE.LONGLONG)
+    return dict.fromkeys(integers, int) | dict.fromkeys((FIELD_TYPE.FLOAT, FIELD_TYPE.DOUBLE), float)
 
 
 class Client:
@@ -125,7 +125,7 @@ class Client:
             "autocommit": True,
             "init_command": self._setup,
             "client_flag": CLIENT.MULTI_STATEMENTS,
-            "conv": pymysql.converters.encoders | _JSON_TYPES,
+            "conv": pymysql.converters.encoders | _json_types(),
             "read_timeout": params.wait_timeout,
             "write_timeout": params.wait_timeout,
         }

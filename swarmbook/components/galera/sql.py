@@ -21,13 +21,13 @@ from swarmbook.components.galera.members import (
     member_name,
     service_name,
 )
-from swarmbook.components.preconditions import ask_with_leader, require_swarm
 from swarmbook.model.phases import PhaseId
 from swarmbook.model.transcript import Request
-from swarmbook.net.sql import Connection, Content, Recording
 from swarmbook.params.accounts import password_name
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.probe import Facts, Probe, address, line
+lazy from swarmbook.components.preconditions import ask_with_leader, require_swarm
+lazy from swarmbook.net.sql import Connection, Content, Recording
 lazy from swarmbook.net.tls import FixedHostnameContext
 lazy from swarmbook.state.pki import Purpose, issue_operator_certificate
 
