@@ -39,12 +39,12 @@ _LEADER_REQUEST = (
     r"printf 'GET /v1/status/leader HTTP/1.0\r\n\r\n' | "
     "timeout @{seconds} openssl s_client -quiet -connect 127.0.0.1:@{port}"
 )
-# Before release 0.4.0, Consul's image lacked openssl, so the script falls back to the node's openssl.
+# The node's own openssl starts much faster than the one in Consul's container, but a node need not have it.
 _SCRIPT = """limited() { timeout @{seconds} docker "$@" 2>/dev/null; }
-running=$(limited ps --filter status=running --format '{{.Label "com.docker.swarm.service.name"}} {{.Status}}') &&
+running=$(limited ps --filter status=running --format '{{.Label "com.docker.swarm.service.name"}} {{.ID}} {{.Status}}') &&
   echo "$running" | grep -v -e '(health: starting)' -e '(unhealthy)' | cut -d ' ' -f 1 | as services
-c=$(limited ps -q --filter label=com.docker.stack.namespace=consul | head -n 1)
-[ -z "$c" ] || { limited exec "$c" sh -c @{request}; [ $? != 127 ] || sh -c @{request} 2>/dev/null; } | as leader
+c=$(echo "$running" | sed -n 's/^consul_[a-z]* \\([^ ]*\\) .*/\\1/p' | head -n 1)
+[ -z "$c" ] || { sh -c @{request} 2>/dev/null; [ $? != 127 ] || limited exec "$c" sh -c @{request}; } | as leader
 ids=$(limited node ls -q) && nodes=$(limited node inspect $ids) && printf '%s\\n' "$nodes" | as nodes
 true"""
 

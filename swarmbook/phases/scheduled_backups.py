@@ -210,7 +210,7 @@ class ScheduleBackups(StackStep[_CurrentState, _DesiredState]):
             book, name, "the backup schedulers are working", next=logs, only=params.members(), problems=errors
         )
         wait_for(
-            "the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=0.5
+            "the first backup is stored", backed_up, timeout_s=params.backup_timeout, where=name, next=logs, first_s=0.3
         )
 
     def verify(self, wanted: _DesiredState, seen: _CurrentState) -> list[Check]:

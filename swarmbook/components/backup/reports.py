@@ -9,7 +9,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.backup.round_requests import REQUEST_ROUND
 from swarmbook.components.backup.scheduler import STATUS
 from swarmbook.components.backup.services import backup_stack
-from swarmbook.components.galera.members import find_container
+from swarmbook.components.galera.members import find_container, find_process
 from swarmbook.ssh.commands import sh
 from swarmbook.ssh.hosts import Host
 from swarmbook.ssh.probe import Facts, Probe, line
@@ -42,12 +42,13 @@ def report_of(service: str) -> Probe[Report]:
     """Build a probe that reads the report of a scheduler's service."""
 
     def read(facts: Facts) -> Report:
-        values = json.loads("".join(facts["status"]) or "{}")
+        values = json.loads("".join(facts.get("status", ())) or "{}")
         return Report(**{key: line(str(value)) for key, value in values.items()})
 
+    # The container could replace the file with a link to a file of the node, or with a pipe.
     script = sh(
-        '@!{container_lookup}; docker exec "$c" cat @{file} 2>/dev/null | as status',
-        container_lookup=find_container(service),
+        '@!{process_lookup}\ndd if=/proc/"$pid"/root@{file} iflag=nofollow,nonblock 2>/dev/null | as status',
+        process_lookup=find_process(service),
         file=STATUS,
     )
     return Probe(script, read)

@@ -9,7 +9,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import HostUnreachable, LoginRefused, OutOfOrder, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import (
-    find_container,
+    find_process,
     member_name,
     service_name,
 )
@@ -96,22 +96,22 @@ class AgentStatus:
         return "neither"
 
 
-_SCRIPT = """@!{container_lookup}
-[ -n "$c" ] || exit 0
+_SCRIPT = """@!{process_lookup}
 echo "$c" | as container
-docker exec "$c" @!{request} 2>/dev/null | as says"""
+timeout @{seconds} nsenter --net --target "$pid" bash -c @{request} 2>/dev/null | sed -n '/^{.*}$/p' | as says"""
+_REQUEST = sh(r"exec 3<>/dev/tcp/127.0.0.1/@{port} && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && cat <&3", port=AGENT_PORT)
 _RESPONSE_TIMEOUT_S = 3
 
 
-def agent_request(within_s: int = _RESPONSE_TIMEOUT_S) -> Script:
+def agent_request() -> Script:
     """Build the command that prints an agent's status as one line of JSON, in the member's container."""
-    return sh("curl -s -m @{seconds} http://127.0.0.1:@{port}/", seconds=within_s, port=AGENT_PORT)
+    return sh("curl -s -m @{seconds} http://127.0.0.1:@{port}/", seconds=_RESPONSE_TIMEOUT_S, port=AGENT_PORT)
 
 
 def agent_status_probe(params: Params, node: str, within_s: int = _RESPONSE_TIMEOUT_S) -> Probe[AgentStatus | None]:
     """Build a probe for the agent on a node. The probe returns None if no member's agent responds there in time."""
-    container_lookup = find_container(service_name(params, node))
-    return Probe(sh(_SCRIPT, container_lookup=container_lookup, request=agent_request(within_s)), parse_agent_status)
+    process_lookup = find_process(service_name(params, node))
+    return Probe(sh(_SCRIPT, process_lookup=process_lookup, seconds=within_s, request=_REQUEST), parse_agent_status)
 
 
 def parse_agent_status(facts: Facts) -> AgentStatus | None:

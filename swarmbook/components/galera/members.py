@@ -2,12 +2,14 @@
 
 import json
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, cast
 
 from swarmbook.agent.client import NO_SYNC_WAIT_OPTION
 from swarmbook.model.command import Excerpt
 from swarmbook.params import Params
-from swarmbook.ssh.commands import Script, sh, shown_as
+from swarmbook.ssh.commands import Script, lines, sh, shown_as
 from swarmbook.ssh.probe import Facts, Probe, container_id
 
 #: The endpoint's roles: the one member that accepts writes, or any Synced member.
@@ -79,6 +81,18 @@ def find_container(service: str, *extra_filters: str) -> Script:
     return sh("c=$(@!{running} -q | head -n 1)", running=docker_ps_command(service, *extra_filters))
 
 
+def find_process(service: str) -> Script:
+    """Like :func:`find_container`, and also set ``pid`` to the container's first process. Exit if there is none.
+
+    With that process, the node's own programs can read from the container, which is much faster than ``docker exec``.
+    """
+    return sh(
+        """@!{container_lookup}
+[ -n "$c" ] && pid=$(docker inspect --format '{{.State.Pid}}' "$c" 2>/dev/null) && [ "$pid" != 0 ] || exit 0""",
+        container_lookup=find_container(service, "status=running"),
+    )
+
+
 def client_command(
     *options: str, container: str = "", exec_options: Sequence[str] = (), timeout_s: float = 0
 ) -> Script:
@@ -103,9 +117,56 @@ def select_command(query: str, *options: str) -> Script:
 _QUERY_SCRIPT = """@!{container_lookup}
 [ -n "$c" ] || exit 0
 @!{select} 2>/dev/null | as rows"""
+_QUERY_OPTIONS = ("--raw", "--default-character-set=utf8mb4")
+_QUERIES_SCRIPT = """@!{container_lookup}
+[ -n "$c" ] || exit 0
+docker exec "$c" sh -c @{clients} 2>/dev/null | as rows"""
+#: Starts the output of each query in :func:`queries_probe`. A row is a JSON array, so it cannot be this line.
+_NEXT_QUERY = "next"
 
 
-def query_probe[Row](service: str, query: str, row: Callable[..., Row]) -> Probe[tuple[Row, ...] | None]:
+@dataclass(frozen=True, kw_only=True)
+class QueryProbe[Rows](Probe[Rows]):
+    """A probe that runs one query. :func:`queries_probe` runs several together."""
+
+    query: str
+
+
+class Answers:
+    """The output of :func:`queries_probe`."""
+
+    def __init__(self, results: Mapping[str, object]) -> None:
+        self._results = results
+
+    def to[Rows](self, probe: QueryProbe[Rows]) -> Rows:
+        """Return the result of one of the probes."""
+        return cast("Rows", self._results[probe.query])
+
+
+def queries_probe(service: str, probes: Sequence[QueryProbe[Any]]) -> Probe[Answers]:
+    """Combine probes into one ``docker exec``, which takes longer than most queries. Each query has its own session."""
+
+    def read(facts: Facts) -> Answers:
+        outputs: list[list[str]] = []
+        for row in facts.get("rows", ()):
+            if row == _NEXT_QUERY:
+                outputs.append([])
+            elif outputs:
+                outputs[-1].append(row)
+        by_query = dict(zip((probe.query for probe in probes), outputs))
+        return Answers({probe.query: probe.read({"rows": by_query.get(probe.query, [])}) for probe in probes})
+
+    client = ["mariadb", NO_SYNC_WAIT_OPTION, "--batch", "--skip-column-names", *_QUERY_OPTIONS]
+    clients = lines(
+        *(
+            sh("echo @{next}; @{client} -e @{query}", next=_NEXT_QUERY, client=client, query=probe.query)
+            for probe in probes
+        )
+    )
+    return Probe(sh(_QUERIES_SCRIPT, container_lookup=find_container(service), clients=clients), read)
+
+
+def query_probe[Row](service: str, query: str, row: Callable[..., Row]) -> QueryProbe[tuple[Row, ...] | None]:
     """Build a probe that runs a query on a member as root.
 
     The probe returns None if the member is down or the query fails.
@@ -114,11 +175,12 @@ def query_probe[Row](service: str, query: str, row: Callable[..., Row]) -> Probe
     """
 
     def read(facts: Facts) -> tuple[Row, ...] | None:
-        lines = [each for each in facts.get("rows", ()) if each]
-        return tuple(row(*json.loads(each)) for each in lines[:-1]) if lines[-1:] == ["whole"] else None
+        output = [text for text in facts.get("rows", ()) if text]
+        return tuple(row(*json.loads(text)) for text in output[:-1]) if output[-1:] == ["whole"] else None
 
-    select = select_command(f"{query}; SELECT 'whole'", "--raw", "--default-character-set=utf8mb4")
-    return Probe(sh(_QUERY_SCRIPT, container_lookup=find_container(service), select=select), read)
+    query += "; SELECT 'whole'"
+    select = select_command(query, *_QUERY_OPTIONS)
+    return QueryProbe(sh(_QUERY_SCRIPT, container_lookup=find_container(service), select=select), read, query=query)
 
 
 def sql_command(container: str, sql: str) -> Script:

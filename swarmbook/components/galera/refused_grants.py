@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.members import query_probe
+from swarmbook.components.galera.members import QueryProbe, query_probe
 from swarmbook.components.galera.refused_objects import check_none
 from swarmbook.model.checks import Check
-from swarmbook.ssh.probe import Probe, line
+from swarmbook.ssh.probe import line
 
 #: The bits of SELECT, INSERT, UPDATE, REFERENCES, CREATE USER and SET USER in mysql.global_priv, as in grant_refusals.h.
 _GRANTOR = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 11 | 1 << 25 | 1 << 30
@@ -39,7 +39,7 @@ UNION SELECT JSON_ARRAY(CONCAT(kind, ' ', db, '.', name) COLLATE utf8mb3_bin) FR
 ORDER BY 1"""  # noqa: S608 - constants
 
 
-def refused_grantors_probe(service: str) -> Probe[tuple[str, ...] | None]:
+def refused_grantors_probe(service: str) -> QueryProbe[tuple[str, ...] | None]:
     """Build a probe for the accounts, roles and programs that cannot send GRANT. It returns None if the member is down."""
     return query_probe(service, _QUERY, lambda name: line(str(name)))
 

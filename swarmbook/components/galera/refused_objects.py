@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.members import query_probe
+from swarmbook.components.galera.members import QueryProbe, query_probe
 from swarmbook.model.checks import Check
-from swarmbook.ssh.probe import Probe, line
+from swarmbook.ssh.probe import line
 
 _MAX_LISTED = 200
 _REPLACED_TABLE = r"\bCREATE\s+OR\s+REPLACE\s+TABLE\b[^;]*\b(SELECT\b|VALUES\s*\()"
@@ -78,7 +78,7 @@ def _table_pattern(table: str) -> str:
     return rf"(?-i:({_name_pattern(database)}\.|{in_own_database}){_name_pattern(name)}(?!\.))"
 
 
-def refused_programs_probe(service: str, unreplicated: Iterable[str]) -> Probe[tuple[str, ...] | None]:
+def refused_programs_probe(service: str, unreplicated: Iterable[str]) -> QueryProbe[tuple[str, ...] | None]:
     """Build a probe for the stored programs that contain a refused statement. It returns None if the member is down."""
     unlisted_table = _UNLISTED_TABLE.format(listed="|".join(map(_table_pattern, unreplicated)) or "(?!)")
     patterns = {
@@ -91,7 +91,7 @@ def refused_programs_probe(service: str, unreplicated: Iterable[str]) -> Probe[t
     return query_probe(service, query, lambda name: line(str(name)))
 
 
-def time_columns_probe(service: str) -> Probe[tuple[TimeColumn, ...] | None]:
+def time_columns_probe(service: str) -> QueryProbe[tuple[TimeColumn, ...] | None]:
     """Build a probe for the input of :func:`zoned_columns`. It returns None if the member is down."""
     return query_probe(service, _COLUMNS_QUERY, _parse_column)
 

@@ -3,10 +3,10 @@
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.digest_sql import QUOTED_TABLE
-from swarmbook.components.galera.members import query_probe
+from swarmbook.components.galera.members import QueryProbe, query_probe
 from swarmbook.components.galera.refused_objects import check_none
 from swarmbook.model.checks import Check
-from swarmbook.ssh.probe import Probe, line
+from swarmbook.ssh.probe import line
 
 _INSERT = r"CONCAT('(?i)INTO[[:space:]]+`?\\Q', TABLE_NAME, '\\E\\b')"
 # A sequence stores its options in its only row. The server does not log the values that a default takes if the table has
@@ -28,7 +28,7 @@ SELECT JSON_ARRAY(CONCAT('the default of ', TABLE_SCHEMA, '.', TABLE_NAME, '.', 
       (SELECT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS))"""  # noqa: S608 - constants
 
 
-def cached_sequences_probe(service: str) -> Probe[tuple[str, ...] | None]:
+def cached_sequences_probe(service: str) -> QueryProbe[tuple[str, ...] | None]:
     """Build a probe for the cached sequences and the unreplicated defaults. It returns None if the member is down."""
     return query_probe(service, _QUERY, lambda name: line(str(name)))
 

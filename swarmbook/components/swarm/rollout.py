@@ -154,13 +154,15 @@ def wait_for_rollout(
             running = now_running
             running_since = time.monotonic()
         pending = [rollout.problem for rollout in rollouts if rollout.problem]
-        if not any(rollout.outdated for rollout in rollouts):
+        # Checking the containers slows their start, so do that only once they run, or if they are late.
+        is_late = time.monotonic() - running_since > _SETTLE_S
+        if not pending or (is_late and not any(rollout.outdated for rollout in rollouts)):
             pending = problems() + pending
         if not pending and saw_update and time.monotonic() - running_since < _SETTLE_S:
             return False, "the new containers have just started"
         return not pending, "; ".join(pending)
 
-    wait_for(goal, poll, timeout_s=book.params.wait_timeout, where="cluster", next=next, first_s=0.2)
+    wait_for(goal, poll, timeout_s=book.params.wait_timeout, where="cluster", next=next, first_s=0.1)
 
 
 def _paused_error(rollout: Rollout, command: str) -> WorldError:

@@ -73,14 +73,16 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
             )
         return [Change("cluster", Action.ELECT, name=member_name(wanted, first))]
 
-    def apply(self, book: Book, wanted: Params, seen: Mapping[str, AgentStatus], changes: list[Change]) -> None:
+    def apply(
+        self, book: Book, wanted: Params, seen: Mapping[str, AgentStatus], changes: list[Change]
+    ) -> Mapping[str, AgentStatus]:
         with Todo(changes) as todo:
             for change in todo.take(Action.ELECT):
                 member = change.name
                 node = next(node for node in seen if member_name(wanted, node) == member)
                 sql = f"{_CREATE_ELECTION_TABLE}; {_INSERT_FIRST_WRITER.format(member=member)}"
                 book.fleet[node].run(sql_command(seen[node].container, sql))
-        self._wait_until_settled(book, wanted.wait_timeout)
+        return self._wait_until_settled(book, wanted.wait_timeout)
 
     def _is_settled(self, wanted: Params, agents: Mapping[str, AgentStatus]) -> bool:
         return all(check.ok for check in self.verify(wanted, agents))
@@ -100,7 +102,6 @@ class ElectWriter(Step[Mapping[str, AgentStatus], Params]):
             timeout_s=timeout_s,
             where=", ".join(book.params.members()),
             next="swarmbook status PARAMS",
-            first_s=0.2,
         )
         return agents
 

@@ -2,6 +2,7 @@
 
 import hashlib
 import math
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -16,7 +17,6 @@ from swarmbook.components.galera.members import (
     endpoint_name,
     endpoint_service,
     endpoint_stack,
-    find_container,
 )
 from swarmbook.components.images.delivery import (
     image_of,
@@ -166,17 +166,18 @@ class DeployEndpoint(StackStep[EndpointState, DesiredStack]):
         ]
 
 
-_HEALTH_STATUSES = ("starting", "healthy", "unhealthy")
+_LIST_CONTAINERS = sh("""running=$(docker ps --format '{{.Label "com.docker.swarm.service.name"}} {{.Status}}')""")
+_HEALTH_STATUS = re.compile(r"\b(starting|healthy|unhealthy)\)$")
 
 
 def _containers_probe(params: Params) -> Probe[tuple[Mapping[str, str], str]]:
     """Build a probe for the health of a node's endpoint containers, and for other processes on their ports."""
     parts = [
         sh(
-            """@!{container_lookup}
-if [ -n "$c" ]; then docker inspect --format '{{.State.Health.Status}}' "$c" | as @{role}
+            """status=$(echo "$running" | sed -n @{selection} | head -n 1)
+if [ -n "$status" ]; then echo "$status" | as @{role}
 elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
-            container_lookup=find_container(endpoint_service(params, role)),
+            selection=f"s/^{endpoint_service(params, role)} //p",
             holder=port_owner_script(published_port(params, role), endpoint_service(params, role)),
             role=role,
             port=published_port(params, role),
@@ -188,11 +189,11 @@ elif [ @{port} != 0 ]; then { @!{holder}; } | as taken; fi""",
         health = {}
         for role in ROLES:
             if role in facts:
-                status = "".join(facts[role]).strip()
-                health[role] = status if status in _HEALTH_STATUSES else "unknown"
+                status = _HEALTH_STATUS.search("".join(facts[role]))
+                health[role] = status[1] if status else "unknown"
         return health, line("".join(facts.get("taken", ())))
 
-    return Probe(lines(*parts), read)
+    return Probe(lines(_LIST_CONTAINERS, *parts), read)
 
 
 deploy = DeployEndpoint()

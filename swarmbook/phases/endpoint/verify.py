@@ -46,19 +46,22 @@ class _Backend:
 def resolve_names_probe(params: Params) -> Probe[Mapping[str, tuple[str, ...]]]:
     """Build a probe that resolves the endpoint's hostnames inside a container on a node."""
     service = endpoint_service(params, "writer")
-    parts = [
-        sh(
-            """[ -z "$c" ] || docker exec "$c" getent ahostsv4 @{name} | cut -d' ' -f1 | sort -u | as @{role}""",
-            name=endpoint_name(params, role),
-            role=role,
-        )
+    lookups = (
+        sh("getent ahostsv4 @{name} | sed @{prefix}", name=endpoint_name(params, role), prefix=f"s/^/{role} /")
         for role in ROLES
-    ]
+    )
+    script = sh(
+        """@!{container_lookup}
+[ -z "$c" ] || docker exec "$c" sh -c @{lookups} | cut -d' ' -f1,2 | sort -u | as names""",
+        container_lookup=find_container(service),
+        lookups=lines(*lookups),
+    )
 
     def read(facts: Facts) -> Mapping[str, tuple[str, ...]]:
-        return {role: tuple(address(each) for each in facts.get(role, ()) if each) for role in ROLES}
+        pairs = [entry.split() for entry in facts.get("names", ()) if entry]
+        return {role: tuple(address(text) for name, text in pairs if name == role) for role in ROLES}
 
-    return Probe(lines(find_container(service), *parts), read)
+    return Probe(script, read)
 
 
 def _identify_backend(cursor: Any) -> _Backend:

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.members import query_probe
+from swarmbook.components.galera.members import QueryProbe, query_probe
 from swarmbook.model.checks import Check
-from swarmbook.ssh.probe import Probe, line
+from swarmbook.ssh.probe import line
 
 _MAX_LISTED = 10
 #: The bits for the EXECUTE and READ ONLY ADMIN privileges in the ``access`` field of mysql.global_priv.
@@ -49,7 +49,7 @@ SELECT JSON_ARRAY(problem, CONVERT(CONCAT(kind, ' ', db, '.', name, ' (', define
 ) found ORDER BY db, name"""  # noqa: S608 - constants
 
 
-def unsafe_definers_probe(service: str) -> Probe[tuple[tuple[str, str], ...] | None]:
+def unsafe_definers_probe(service: str) -> QueryProbe[tuple[tuple[str, str], ...] | None]:
     """Build a probe for unsafe definers, as (problem, object) pairs. It returns None if the member is not serving."""
     return query_probe(service, _QUERY, lambda problem, name: (line(str(problem)), line(str(name))))
 

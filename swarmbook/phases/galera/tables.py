@@ -5,10 +5,10 @@ from dataclasses import dataclass
 
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.members import query_probe
+from swarmbook.components.galera.members import QueryProbe, query_probe
 from swarmbook.components.galera.refused_objects import format_objects
 from swarmbook.model.checks import Check
-from swarmbook.ssh.probe import Probe, line
+from swarmbook.ssh.probe import line
 
 #: The name suffixes of the new InnoDB table and of the original table during a conversion. The original table keeps its
 #: suffix afterwards.
@@ -55,7 +55,7 @@ class Table:
         return "no primary key" if self.engine == "InnoDB" else self.engine
 
 
-def unsafe_tables_probe(service: str) -> Probe[tuple[Table, ...] | None]:
+def unsafe_tables_probe(service: str) -> QueryProbe[tuple[Table, ...] | None]:
     """Build a probe for unreplicated tables and tables without a primary key.
 
     The probe returns None if the member is down.

@@ -19,7 +19,7 @@ from swarmbook.components.galera.counters import cache_counters
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.diverged import diverged_datadir_checks, diverged_datadirs_probe
 from swarmbook.components.galera.lost_names import find_lost_names, lost_name_checks, unchecked_name_checks
-from swarmbook.components.galera.members import docker_ps_command, service_name
+from swarmbook.components.galera.members import docker_ps_command, queries_probe, service_name
 from swarmbook.components.galera.positions import save_positions
 from swarmbook.components.galera.refused_grants import check_grantors, refused_grantors_probe
 from swarmbook.components.galera.refused_objects import (
@@ -178,14 +178,8 @@ def check_members(book: Book) -> CheckTable:
         rows += compare_accounts(book)
         if book.params.verify_deep:
             rows += compare_contents(book)
-    tables = book.fleet[members[0]].ask(unsafe_tables_probe(service_name(book.params, members[0])))
     writers = [name for name, report in reports.items() if report.writable]
-    rows.append(check_replicated(tables, book.params.mariadb_unreplicated, one_writer=len(writers) <= 1))
-    sequences = book.fleet[members[0]].ask(cached_sequences_probe(service_name(book.params, members[0])), quiet=True)
-    rows.append(check_sequences(sequences))
-    rows += _refused_object_checks(book, members[0], has_corrections=reports[members[0]].has_corrections)
-    definers = book.fleet[members[0]].ask(unsafe_definers_probe(service_name(book.params, members[0])), quiet=True)
-    rows += definer_checks(definers, has_read_only_member=len(writers) < min(len(members), 2))
+    rows += _object_checks(book, members[0], writers=len(writers), has_corrections=reports[members[0]].has_corrections)
     rows += check_events(
         book.fleet.each(lambda host: host.ask(events_probe(service_name(book.params, host.name))), writers)
     )
@@ -207,16 +201,27 @@ def check_members(book: Book) -> CheckTable:
     return _table_with_next_commands(rows + network)
 
 
-def _refused_object_checks(book: Book, node: str, *, has_corrections: bool) -> list[Check]:
-    host = book.fleet[node]
-    service = service_name(book.params, node)
-    checks = [check_time_columns(host.ask(time_columns_probe(service), quiet=True))]
+def _object_checks(book: Book, node: str, *, writers: int, has_corrections: bool) -> list[Check]:
+    """Check one member for the objects that are not replicated safely, or whose statements are refused."""
+    params = book.params
+    service = service_name(params, node)
+    tables = unsafe_tables_probe(service)
+    sequences = cached_sequences_probe(service)
+    time_columns = time_columns_probe(service)
+    definers = unsafe_definers_probe(service)
+    programs = refused_programs_probe(service, params.mariadb_unreplicated)
+    grantors = refused_grantors_probe(service)
+    refusals = [programs, grantors] if has_corrections else []
+    answers = book.fleet[node].ask(queries_probe(service, [tables, sequences, time_columns, definers, *refusals]))
+    checks = [
+        check_replicated(answers.to(tables), params.mariadb_unreplicated, one_writer=writers <= 1),
+        check_sequences(answers.to(sequences)),
+        check_time_columns(answers.to(time_columns)),
+    ]
     if has_corrections:
-        checks.append(
-            check_programs(host.ask(refused_programs_probe(service, book.params.mariadb_unreplicated), quiet=True))
-        )
-        checks.append(check_grantors(host.ask(refused_grantors_probe(service), quiet=True)))
-    return checks
+        checks += [check_programs(answers.to(programs)), check_grantors(answers.to(grantors))]
+    has_read_only_member = writers < min(len(params.members()), 2)
+    return checks + definer_checks(answers.to(definers), has_read_only_member=has_read_only_member)
 
 
 def _table_with_next_commands(rows: list[Check]) -> CheckTable:

@@ -179,8 +179,8 @@ def test_the_probe_reads_each_layer_whether_or_not_the_others_respond(tmp_path, 
     node = {"ID": "a" * 25, "Spec": {"Role": "manager", "Availability": "drain"}}
     programs = {
         "docker": f"""case "$1 $2" in
-'ps -q') echo abc ;;
-ps*) printf '%s\\n' 'galera_n1 Up 3 minutes (healthy)' 'a_anchor Up 3 minutes' 'proxy Up 1 second (health: starting)' ;;
+ps*) printf '%s\\n' 'galera_n1 a1 Up 3 minutes (healthy)' 'a_anchor a2 Up 3 minutes' \\
+  'consul_server a3 Up 1 second (health: starting)' ;;
 exec*) shift 2; exec "$@" ;;
 node*) echo '{json.dumps([node])}'; exit {int(not has_swarm_leader)} ;;
 esac""",

@@ -28,6 +28,7 @@ from swarmbook.base.errors import SwarmbookError
 from swarmbook.base.sanitize import sanitize_text
 from swarmbook.components.backup.logs import BinlogPosition, Member
 from swarmbook.components.firewall.ports import Port
+from swarmbook.components.galera.sequences import cached_sequences_probe
 from swarmbook.components.host.distros import FAMILIES
 from swarmbook.components.swarm.probe import LOCAL_SWARM_STATE
 from swarmbook.diagnosis.logs import _split_sections
@@ -96,6 +97,7 @@ ARGUMENTS: dict[str, list[tuple[Any, ...]]] = {
     "swarmbook.components.galera.liveness:liveness_probe": [("galera_sw1",)],
     "swarmbook.phases.renewal:_expiry_probe": [("",), ("/srv/mariadb",)],
     "swarmbook.components.galera.members:query_probe": [("galera_sw1", "SELECT JSON_ARRAY(1)", lambda *row: len(row))],
+    "swarmbook.components.galera.members:queries_probe": [("galera_sw1", [cached_sequences_probe("galera_sw1")])],
     "swarmbook.components.galera.members:running_containers_probe": [("galera_sw1",)],
     "swarmbook.phases.recovery.collect:innodb_position_probe": [(Params(), "sw1", "swarmbook/galera:1")],
     "swarmbook.phases.recovery.probe:member_state_probe": [(Params(), "sw1")],

@@ -4,7 +4,7 @@ arguments:
 - params: {endpoint_reader_port: 3308}
 answer: |
   writer
-   healthy
+   Up 3 minutes (healthy)
   taken
    LISTEN 0 128 0.0.0.0:3308 0.0.0.0:* users:(("nc",pid=7,fd=3))
 gives: [{writer: healthy}, 'LISTEN 0 128 0.0.0.0:3308 0.0.0.0:* users:(("nc",pid=7,fd=3))']

@@ -23,7 +23,7 @@ def test_a_slow_agent_is_asked_again_with_a_longer_timeout(require_all, second):
     book = book_of(sw1=[None, UP], sw2=second)
     assert ask_agents(book, require_all=require_all) == {"sw1": UP, "sw2": UP}
     first, again = book.fleet["sw1"].asked
-    assert " -m 3 " in first and " -m 30 " in again
+    assert "timeout 3 " in first and "timeout 30 " in again
     assert len(book.fleet["sw2"].asked) == len(second)
 
 
