@@ -18,6 +18,7 @@ from swarmbook.phases.alter.execution import ORDER_IS_COMPARED
 from .conftest import until
 from .generated.sessions import assert_sessions_pass
 from .test_endpoint import NODES, WRITER, agent_status, connect, container, inside, writer
+from .test_stalls import NO_WAITING
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "2000"))
@@ -71,7 +72,10 @@ def app(lab, *statements):
 
 
 def root(lab, node, statements):
-    return inside(lab, node, f"mariadb -N --default-character-set=utf8mb4 app -e {shlex.quote(statements)}")
+    """Run statements without waiting for replication, so that a member answers during a blocked schema change."""
+    return inside(
+        lab, node, f"mariadb -N --default-character-set=utf8mb4 {NO_WAITING} app -e {shlex.quote(statements)}"
+    )
 
 
 def everywhere(lab, query):

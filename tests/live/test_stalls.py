@@ -14,6 +14,7 @@ from .writer import ask
 pytestmark = pytest.mark.long
 FOLDER = "/var/lib/docker/volumes/galera-data/_data"
 ONLY_HERE = "SET wsrep_on = OFF, sql_log_bin = OFF;"
+NO_WAITING = "--init-command='SET wsrep_sync_wait = 0'"
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +32,8 @@ def app(lab, statement):
 
 
 def root(lab, node, statements):
-    return inside(lab, node, f"mariadb -N app -e {shlex.quote(statements)}")
+    """Run statements without waiting for replication, so that a stalled member answers too."""
+    return inside(lab, node, f"mariadb -N app {NO_WAITING} -e {shlex.quote(statements)}")
 
 
 def commits(lab):
