@@ -21,10 +21,9 @@ pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(skip_reason()), reason=s
 SLOW = ("26", "27", "28", "30")
 #: These notebooks need a repository server or a backup, so test_production.py runs them.
 PRODUCTION = ("11", "12", "13")
-#: In execution order: notebook 09 uses the endpoint that 20 deploys.
 NOTEBOOKS = [
     phase.file
-    for phase in sorted(PHASES.values(), key=lambda phase: "20+" if phase.number == "09" else phase.number)
+    for phase in sorted(PHASES.values(), key=lambda phase: phase.number)
     if not phase.undoes and phase.number not in (*SLOW, *PRODUCTION)
 ]
 #: The last notebook of a first run. The notebooks for operating the cluster come after it.
@@ -58,13 +57,18 @@ SAFE_TAGS = {
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
     """A lab whose parameters are written into the notebooks' parameter cells, as a user would do."""
-    lab = make_lab(["b1", "b2"], swarm_managers=1)
+    lab = make_lab(["b1", "b2"], swarm_managers=1, with_endpoint=True)
     (dump := lab.home / "dump.sql").write_text("CREATE TABLE imported (id INT PRIMARY KEY);")
     for name in NOTEBOOKS:
         set_parameters(lab, name, migrate_dump=str(dump), alter_sql="ALTER TABLE imported ADD note TEXT")
     SCREENSHOTS.mkdir(parents=True, exist_ok=True)
     SIGNS_OF_LIFE.unlink(missing_ok=True)
     return lab
+
+
+def literal(value: object) -> str:
+    """Return a value as Python code, with the double quotes that the notebooks use."""
+    return repr(value) if isinstance(value, bool) else json.dumps(value)
 
 
 def set_parameters(lab: Lab, name: str, **values: str) -> None:
@@ -76,7 +80,7 @@ def set_parameters(lab: Lab, name: str, **values: str) -> None:
     for key in phase_params(name[:2]):
         if key in params:
             lines = [
-                re.sub(r"= .*?  #", f"= {json.dumps(params[key])}  #", line) if line.startswith(f"{key}:") else line
+                re.sub(r"= .*?  #", f"= {literal(params[key])}  #", line) if line.startswith(f"{key}:") else line
                 for line in lines
             ]
     cell["source"] = "\n".join(lines)
@@ -128,7 +132,6 @@ def test_editing_a_parameter_cell_takes_effect(lab: Lab, address: str, page: Any
 def test_every_notebook_runs_to_its_end_in_jupyterlab(lab: Lab, address: str, page: Any, name: str) -> None:
     if name[:2] > "20" and not lab.runs:
         lab.ensure_built()
-        lab.book("run", "--only", "20").expect(0)
     notebook = Notebook(page, address, lab.home, name)
     notebook.listen()
     saved = notebook.run_all()
@@ -267,7 +270,6 @@ def test_the_form_validates_and_saves_parameters(lab: Lab, address: str, page: A
 
 def test_backup_restore_and_drill_notebooks_run_in_the_browser(lab: Lab, address: str, page: Any) -> None:
     lab.ensure_built()
-    lab.book("run", "--only", "20").expect(0)
     for number in SLOW:
         set_parameters(lab, PHASES[number].file)
 

@@ -29,12 +29,6 @@ def lab(make_lab: Callable[..., Lab]) -> Lab:
     )
 
 
-def test_a_drill_without_an_endpoint_names_the_notebook_to_run(lab: Lab) -> None:
-    lab.ensure_built(lambda: lab.book("run", "--to", "08"))
-    lab.book("drill").refused(2, "the endpoint is not deployed", "set with_endpoint: true")
-    lab.book("run", "--only", "20").expect(0)
-
-
 #: Docker restarts a failed manager after 16 s, and gives up only if the disk is still full. On a slow computer, the
 #: drill's usual 25 s are too short for that.
 LONGER_DISK_DRILL = """

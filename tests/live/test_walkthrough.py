@@ -13,7 +13,7 @@ from .test_notebook_commands import NODES, SHELL_BLOCKS, run_script
 
 pytestmark = pytest.mark.long
 
-PATH = ["00", "01", "02", "03", "04", "05", "06", "07", "08", "20", "09"]
+PATH = ["00", "01", "02", "03", "04", "05", "06", "07", "08", "09"]
 #: The text that each configuration, inspection and "Try it" cell must show, by cell ID.
 SHOWS = {
     "01-config": ["Host sw1", "StrictHostKeyChecking yes"],
@@ -43,7 +43,7 @@ EDITS = {
     "03-try": ("docker node ls", "docker node inspect self --pretty", "name=sw1"),
     "05-try": ("consul.service.consul", "sw1.node.consul", "STREAM"),
     "06-try": ("ip -4 address", "ip route", "default via"),
-    "07-try": ("wsrep_cluster_address", "auto_increment_%", "auto_increment_offset"),
+    "07-try": ("wsrep_cluster_address", "read_only", "OFF"),
     "08-try": ("wsrep_last_committed", "wsrep_flow_control%", "wsrep_flow_control_paused"),
 }
 #: Steps whose work the reader has just done by hand.
@@ -53,7 +53,8 @@ _finished: list[str] = []
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    lab = make_lab(NODES)
+    # The walkthrough ends before notebook 11, so `status` would report the missing schedulers.
+    lab = make_lab(NODES, defaults=True, with_backups=False)
     lab.book("ls")  # any command marks the lab for cleanup
     return lab
 
@@ -67,7 +68,7 @@ def test_each_notebook_runs_from_top_to_bottom(lab: Lab, number: str) -> None:
                 watch_a_failover(lab, notebook)
             elif cell["cell_type"] == "code":
                 run(lab, notebook, cell["id"])
-            elif number != "20":
+            else:
                 type_commands(lab, cell["id"])
                 for source in notebook.boxes(cell["id"], "python"):
                     notebook.execute(source).passed()

@@ -51,10 +51,11 @@ def tables(lab: Lab) -> list[tuple[Any, ...]]:
     return ask(lab, NODES[0], "SHOW TABLES LIKE 'swarmbook%%'")
 
 
-def test_the_use_command_requires_an_endpoint(lab: Lab) -> None:
+def test_the_application_and_the_drills_require_an_endpoint(lab: Lab) -> None:
     lab.book("use").refused(2, "no machines", "swarmbook run ")
     lab.ensure_built()
-    lab.book("use").refused(2, "the endpoint is not deployed", "set with_endpoint: true")
+    for command in ("use", "drill"):
+        lab.book(command).refused(2, "the endpoint is not deployed", "set with_endpoint: true")
     lab.book("run", "--only", "09").expect(2, "the endpoint is not deployed", "set with_endpoint: true")
 
 
