@@ -102,7 +102,7 @@ def test_a_restore_replaces_an_incomplete_copy_but_not_a_complete_one(lab):
     )
     lab.book("backup").expect(0)
     lab.book("restore", "--only", "app.plain", "--into", "partial").expect(0)
-    lab.book("restore", "--only", "app.other", "--into", "partial").refused(2, "--into NAME")
+    lab.book("restore", "--only", "app.other", "--into", "partial").refused(2, "--into NEW_DATABASE")
     assert root(lab, "SHOW TABLES FROM partial; SELECT id FROM partial.plain").split() == ["plain", "1"]
 
 

@@ -248,15 +248,18 @@ def test_a_function_of_mysql_compares_its_argument_with_a_column(cluster):
 def test_a_script_gets_the_ids_collation_and_cascades_of_a_standalone_server(cluster):
     script = """/*!50717 SELECT 0 INTO @probe */; DROP SCHEMA IF EXISTS app; CREATE SCHEMA app COLLATE utf8mb4_unicode_ci;
         USE app; SET autocommit = 0, time_zone = '+09:00', @role = 'global'; SELECT 'loading';
-        CREATE TABLE shelf (id INT AUTO_INCREMENT PRIMARY KEY, name CHAR(9), at TIMESTAMP DEFAULT '2026-01-01 09:00') ENGINE 'MyISAM';
+        CREATE TABLE shelf (id INT AUTO_INCREMENT PRIMARY KEY, name CHAR(9), at TIMESTAMP DEFAULT '2026-01-01 09:00');
+        CREATE TABLE label (id INT PRIMARY KEY) ENGINE 'MyISAM'; INSERT INTO label VALUES (1);
         CREATE TABLE box (shelf INT PRIMARY KEY, FOREIGN KEY (shelf) REFERENCES shelf (id) ON DELETE CASCADE);
         INSERT INTO shelf (name) VALUES ('a'), ('b'); INSERT shelf SET name = @role;
         INSERT INTO box VALUES (1), (LAST_INSERT_ID()); DELETE FROM shelf WHERE id = 1; UPDATE shelf SET name = UPPER(name);
         DELIMITER $$
         DROP FUNCTION IF EXISTS id_of;
         CREATE FUNCTION id_of(wanted CHAR(9)) RETURNS INT BEGIN RETURN (SELECT id FROM shelf WHERE name = wanted); END$$"""
+    load(cluster, script.replace("09:00');", "09:00') ENGINE 'MyISAM';")).refused(2, "app.shelf", "ENGINE=InnoDB")
     for options in ([], ["--again", "--yes"]):
         load(cluster, script, *options).expect(0)
+        assert everywhere(cluster, "SELECT id FROM label") == "1"
         query = "SELECT id_of(name), name, HOUR(at), COLLATION(name) FROM box LEFT JOIN shelf ON id = shelf"
         assert everywhere(cluster, query).split() == ["3", "GLOBAL", "0", "utf8mb4_unicode_ci"]
         app(cluster, "DELETE FROM box")

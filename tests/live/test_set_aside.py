@@ -59,7 +59,9 @@ def directory(lab):
     )
     app(lab, "INSERT INTO parent VALUES (1)")
     app(lab, "INSERT INTO child VALUES (1, 1, 'old')")
-    root(lab, EVICTED, f"SET wsrep_on = OFF; CREATE USER unreplicated IDENTIFIED BY '{PASSWORD}'")
+    # The stock server's wsrep_mode refuses to log a statement that is not replicated.
+    local = f"SET wsrep_on = OFF; CREATE USER unreplicated IDENTIFIED BY '{PASSWORD}'"
+    root(lab, EVICTED, f"SET @mode = @@wsrep_mode; SET GLOBAL wsrep_mode = ''; {local}; SET GLOBAL wsrep_mode = @mode")
     with rejoining(lab, EVICTED):
         app(lab, f"REPLACE INTO child VALUES (1, 9, '{LOST}')")
     app(lab, "INSERT INTO parent VALUES (2)")

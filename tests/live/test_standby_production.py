@@ -150,8 +150,8 @@ def test_a_killed_switchover_is_reported_and_can_be_finished(pair: LabPair) -> N
 def test_the_manual_makes_the_former_source_a_standby_from_the_other_repository(pair: LabPair) -> None:
     near = pair.first
     far = pair.second
-    backup, *repair = pair.commands("Make a lost source the standby")
-    type_each(near, [backup])
+    fence, backup, *repair = pair.commands("Make a lost source the standby")
+    type_each(near, [fence, backup])
     snapshot = last_snapshot(near)
     near.params["standby_of"] = far.file()
     near.file()

@@ -118,14 +118,15 @@ def test_a_myisam_table_is_converted(lab):
 
 @pytest.mark.long
 def test_a_point_in_time_restore_replays_the_stock_servers_logs(lab):
+    assert not app(lab, "CREATE TABLE replayed (id INT PRIMARY KEY)", "INSERT INTO replayed VALUES (1)")
     lab.book("backup").expect(0)
     routine = "CREATE PROCEDURE granted() DO 1; GRANT EXECUTE ON PROCEDURE granted TO app; DROP PROCEDURE granted"
     root(lab, writer(lab), f"{routine}; REVOKE EXECUTE ON PROCEDURE granted FROM app")
-    gtid = root(lab, writer(lab), "INSERT INTO converted (id) VALUES (2); SELECT WSREP_LAST_WRITTEN_GTID()")
-    assert not app(lab, "DELETE FROM converted")
+    gtid = root(lab, writer(lab), "INSERT INTO replayed (id) VALUES (2); SELECT WSREP_LAST_WRITTEN_GTID()")
+    assert not app(lab, "DELETE FROM replayed")
     lab.book("archive").expect(0)
-    lab.book("restore", "--only", "app.converted", "--to", gtid).expect(0)
-    assert everywhere(lab, "SELECT id FROM app_restored.converted ORDER BY id").split() == ["1", "2"]
+    lab.book("restore", "--only", "app.replayed", "--to", gtid).expect(0)
+    assert everywhere(lab, "SELECT id FROM app_restored.replayed ORDER BY id").split() == ["1", "2"]
     lab.book("backup", "--verify").expect(0)
 
 
