@@ -435,6 +435,15 @@ def test_the_loss_of_the_prometheus_node_is_reported_after_the_documented_image_
         lab.book("run").expect(0)
 
 
+def test_a_removed_node_is_no_longer_scraped(lab: Lab) -> None:
+    lab.ensure_built()
+    more = [*NODES, "p4"]
+    lab.book("run", "--yes", nodes=more).expect(0)
+    assert "p4" in query_prometheus(lab, "[t.node for t in asked.targets()]", nodes=more)
+    lab.book("scale", "--yes").expect(0)
+    assert "p4" not in query_prometheus(lab, "[t.node for t in asked.targets()]")
+
+
 def test_destroy_leaves_nothing(lab: Lab) -> None:
     lab.ensure_built()
     assert load_params(lab.home / lab.file()).with_watch
@@ -449,16 +458,3 @@ def test_destroy_leaves_nothing(lab: Lab) -> None:
         assert "watch" not in lab.machine(node).sh("ls /var/lib/docker/volumes 2>/dev/null || true")
     lab.mark_unbuilt()
     lab.book("alerts").refused(2, "Prometheus is not running on any node", "set with_watch: true")
-
-
-def test_a_removed_node_is_no_longer_scraped(lab: Lab, make_lab: Callable[..., Lab]) -> None:
-    """Uses a separate lab, to which a node is added and then removed."""
-    lab.close()
-    few, more = ["q1", "q2"], ["q1", "q2", "q3"]
-    lab = make_lab(few, lab_disk_gb=8, swarm_managers=1, with_watch=True, watch_interval=2)
-    lab.ensure_built()
-    lab.book("run", "--yes", nodes=more).expect(0)
-    assert "q3" in query_prometheus(lab, "[t.node for t in asked.targets()]", nodes=more)
-    lab.book("scale", "--yes").expect(0)
-    assert "q3" not in query_prometheus(lab, "[t.node for t in asked.targets()]")
-    lab.book("cancel", "--yes").expect(0)

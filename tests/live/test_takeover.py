@@ -16,8 +16,9 @@ from .test_standby import LabPair, rows, takes_writes, write
 from .writer import SQL, ask
 
 
-@pytest.fixture
-def both(make_lab, request):
+@contextlib.contextmanager
+def replicating_pair(make_lab, nodes):
+    """Yield a source on these nodes and its standby, with row 1 in the table `kept`."""
     common = {
         "swarm_managers": 1,
         "lab_disk_gb": 4,
@@ -25,7 +26,7 @@ def both(make_lab, request):
         "mariadb_binlog_days": 1,
         "with_endpoint": True,
     }
-    source = make_lab(getattr(request, "param", ["o1"]), **common)
+    source = make_lab(nodes, **common)
     standby = make_lab(
         ["s1"],
         beside=source,
@@ -35,16 +36,28 @@ def both(make_lab, request):
         backup_password=f"file:{source.folder}/secrets/backup-password",
         mariadb_password=f"file:{source.folder}/secrets/galera-password",
     )
-    both = LabPair(source, standby)
-    for part in (source, standby):
-        request.addfinalizer(part.close)
-    both.ensure_built()
-    write(source, "CREATE TABLE kept (number INT PRIMARY KEY)", "INSERT INTO kept VALUES (1)")
-    standby.book("restore", "--of", source.name, "--yes").expect(0)
-    output = standby.book("standby").expect(0, "replication lag").out
-    assert re.search("Promote the standby.*skipped", output), output
-    until(lambda: rows(standby, ["s1"]) == [[1]])
-    return both
+    with contextlib.closing(source), contextlib.closing(standby):
+        both = LabPair(source, standby)
+        both.ensure_built()
+        write(source, "CREATE TABLE kept (number INT PRIMARY KEY)", "INSERT INTO kept VALUES (1)")
+        standby.book("restore", "--of", source.name, "--yes").expect(0)
+        output = standby.book("standby").expect(0, "replication lag").out
+        assert re.search("Promote the standby.*skipped", output), output
+        until(lambda: rows(standby, ["s1"]) == [[1]])
+        yield both
+
+
+@pytest.fixture
+def both(make_lab, request):
+    with replicating_pair(make_lab, getattr(request, "param", ["o1"])) as pair:
+        yield pair
+
+
+@pytest.fixture(scope="module")
+def shared(make_lab):
+    """A pair for the file's last two tests. The first of them leaves it as it was built."""
+    with replicating_pair(make_lab, ["o1"]) as pair:
+        yield pair
 
 
 def run_as_root(lab, node, sql, docker_options=""):
@@ -88,33 +101,6 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
 
 
 @pytest.mark.long
-def test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to(both):
-    source = both.first
-    standby = both.second
-    assert "equal at" in standby.book("status").expect(0).out
-    run_as_root(standby, "s1", "DELETE FROM app.kept; CREATE TABLE app.extra (id INT PRIMARY KEY)")
-    assert rows(standby, ["s1"]) == [[]]
-    with counting(source):
-        output = standby.book("verify", "--deep").refused(1, "swarmbook explain standby-differs").output
-        standby.book("standby", "--take-over", "switch", "--yes").refused(1, "rows: table app.kept differs")
-    assert "definition: table app.extra is extra" in output and "app.counter" not in output
-    assert f"--of {source.name}" in output
-    assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
-    status = standby.book("status").expect(1, "table app.kept differs")
-    assert "Unfinished" not in status.output
-
-    type_commands(
-        source,
-        [
-            f"{command} --yes" if "restore" in command else command
-            for command in both.commands("Seed the standby again")
-        ],
-    )
-    standby.book("verify").expect(0)
-    assert rows(standby, ["s1"]) == [[1]]
-
-
-@pytest.mark.long
 def test_a_lost_source_does_not_stay_a_second_writer(both):
     source = both.first
     standby = both.second
@@ -142,33 +128,6 @@ def test_a_lost_source_does_not_stay_a_second_writer(both):
     source.book("run").expect(0)
     standby.book("run").expect(0)
     assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
-
-
-@pytest.mark.long
-def test_the_source_stays_the_writer_after_a_drill(both):
-    source = both.first
-    standby = both.second
-
-    def drill():
-        source.machine("o1").stop()
-        standby.book("standby", "--take-over", "lost", "--yes").expect(0)
-        source.machine("o1").start()
-        write(source, "INSERT INTO kept SELECT MAX(number) + 1 FROM kept")
-
-    drill()
-    source.book("backup").expect(0)
-    standby.book("restore", "--of", source.name, "--yes").expect(0)
-    standby.book("standby").expect(0)
-    source.book("run").expect(0)
-    assert (takes_writes(source), takes_writes(standby), rows(standby, ["s1"])) == (["o1"], [], [[1, 2]])
-
-    drill()
-    source.book("run").expect(0)
-    assert takes_writes(source) == []
-    standby.book("cancel", "--yes").expect(0)
-    source.book("standby", "--take-over", "lost", "--yes", standby_of=standby.file()).expect(0)
-    source.book("run").expect(0)
-    assert (takes_writes(source), rows(source, ["o1"])) == (["o1"], [[1, 2, 3]])
 
 
 @pytest.mark.long
@@ -325,3 +284,57 @@ def test_no_restore_leaves_a_replica_position_ahead_of_the_clusters_own_gtids(ma
     write(lab, "CREATE TABLE later (id INT PRIMARY KEY)")
     ((position,),) = ask(lab, "o1", "SELECT @@gtid_slave_pos")
     assert highest_seqno(position, domain) < own_number(lab)
+
+
+@pytest.mark.long
+def test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to(shared):
+    source = shared.first
+    standby = shared.second
+    assert "equal at" in standby.book("status").expect(0).out
+    run_as_root(standby, "s1", "DELETE FROM app.kept; CREATE TABLE app.extra (id INT PRIMARY KEY)")
+    assert rows(standby, ["s1"]) == [[]]
+    with counting(source):
+        output = standby.book("verify", "--deep").refused(1, "swarmbook explain standby-differs").output
+        standby.book("standby", "--take-over", "switch", "--yes").refused(1, "rows: table app.kept differs")
+    assert "definition: table app.extra is extra" in output and "app.counter" not in output
+    assert f"--of {source.name}" in output
+    assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
+    status = standby.book("status").expect(1, "table app.kept differs")
+    assert "Unfinished" not in status.output
+
+    type_commands(
+        source,
+        [
+            f"{command} --yes" if "restore" in command else command
+            for command in shared.commands("Seed the standby again")
+        ],
+    )
+    standby.book("verify").expect(0)
+    assert rows(standby, ["s1"]) == [[1]]
+
+
+@pytest.mark.long
+def test_the_source_stays_the_writer_after_a_drill(shared):
+    source = shared.first
+    standby = shared.second
+
+    def drill():
+        source.machine("o1").stop()
+        standby.book("standby", "--take-over", "lost", "--yes").expect(0)
+        source.machine("o1").start()
+        write(source, "INSERT INTO kept SELECT MAX(number) + 1 FROM kept")
+
+    drill()
+    source.book("backup").expect(0)
+    standby.book("restore", "--of", source.name, "--yes").expect(0)
+    standby.book("standby").expect(0)
+    source.book("run").expect(0)
+    assert (takes_writes(source), takes_writes(standby), rows(standby, ["s1"])) == (["o1"], [], [[1, 2]])
+
+    drill()
+    source.book("run").expect(0)
+    assert takes_writes(source) == []
+    standby.book("cancel", "--yes").expect(0)
+    source.book("standby", "--take-over", "lost", "--yes", standby_of=standby.file()).expect(0)
+    source.book("run").expect(0)
+    assert (takes_writes(source), rows(source, ["o1"])) == (["o1"], [[1, 2, 3]])
