@@ -558,14 +558,3 @@ def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -
     finally:
         machine.sh("pkill -CONT -f '[g]alera-entrypoint'")
     assert writer(lab) == first
-
-
-@pytest.mark.long
-def test_destroy_removes_the_endpoint(lab: Lab) -> None:
-    lab.ensure_built()
-    lab.book("destroy", "--yes").expect(0)
-    for node in NODES:
-        # `destroy` returns Docker to its original state, and on these machines Docker was stopped.
-        lab.machine(node).sh('! systemctl is-active -q docker.service || test -z "$(docker ps -aq)"')
-    lab.mark_unbuilt()
-    lab.book("endpoint").refused(3, "no member responds")

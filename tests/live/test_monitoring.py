@@ -458,3 +458,4 @@ def test_destroy_leaves_nothing(lab: Lab) -> None:
         assert "watch" not in lab.machine(node).sh("ls /var/lib/docker/volumes 2>/dev/null || true")
     lab.mark_unbuilt()
     lab.book("alerts").refused(2, "Prometheus is not running on any node", "set with_watch: true")
+    lab.book("endpoint").refused(3, "no member responds")

@@ -37,6 +37,8 @@ def test_a_commit_that_the_other_members_rejected_is_recovered(cluster):
         app(cluster, "UPDATE kept SET v = 'acknowledged'")
     assert app(cluster, "SELECT * FROM kept") == []
     (directory,) = directories(cluster)
+    assert directory.startswith(f"{node}/")
+    cluster.book("verify").refused(1, "swarmbook explain diverged-data")
     names = {"sw3/forked-20261226T102000Z": directory}
     listing, comparison, deletion = commands_of("divergence.md", SET_ASIDE, names)
     type_commands(cluster, [listing, comparison])

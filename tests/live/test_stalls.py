@@ -212,18 +212,6 @@ def test_a_statement_that_evicts_a_member_fails_verify(lab):
     lab.machine(node).sh(f"rm {FOLDER}/evicted")
 
 
-def test_a_writer_keeps_a_copy_of_a_commit_that_the_other_members_rejected(lab):
-    node = writer(lab)
-    app(lab, "CREATE TABLE votes (id INT PRIMARY KEY, v TEXT)")
-    root(lab, node, f"{ONLY_HERE} INSERT INTO votes VALUES (1, '')")
-    with rejoining(lab, node):
-        app(lab, "UPDATE votes SET v = 'acknowledged'")
-    assert app(lab, "SELECT * FROM votes") == [] and set_aside(lab) == [node]
-    lab.machine(node).sh(f"grep -q acknowledged {FOLDER}/forked-*/app/votes.ibd")
-    lab.book("verify").refused(1, "swarmbook explain diverged-data")
-    lab.machine(node).sh(f"rm -r {FOLDER}/forked-*")
-
-
 def test_a_member_that_cannot_record_its_failure_to_apply_a_change_is_replaced(lab):
     node = reader(lab)
     machine = lab.machine(node)

@@ -107,6 +107,8 @@ def watch_a_failover(lab: Lab, notebook: Session) -> None:
     first = until(lambda: writer(lab), pause=1)
     result = notebook.run("09-kill").passed(f"galera-{first}, then galera-")
     assert result.pictures
-    commands = read_record(lab.last_interactive_run).commands
-    kills = [command for command in commands if command.text.startswith("docker kill")]
+    record = read_record(lab.last_interactive_run)
+    assert [change.host for step in record.steps for change in step.made if change.action == "fault"] == [first]
+    assert lab.book("sql", "--json", "SHOW TABLES LIKE 'swarmbook%'").expect(0).json == []
+    kills = [command for command in record.commands if command.text.startswith("docker kill")]
     assert [(command.host, command.exit) for command in kills] == [(first, 0)]

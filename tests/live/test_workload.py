@@ -12,7 +12,6 @@ import pytest
 from swarmbook.record.reader import read_record
 
 from .conftest import Lab, Running
-from .kernel import opened
 from .writer import ask
 
 pytestmark = pytest.mark.long
@@ -110,22 +109,6 @@ def test_the_notebook_plots_the_commits(lab: Lab) -> None:
     ]
     assert any(check["name"] == "acknowledged commits present" and check["ok"] for check in checks)
     assert not any(command.text.startswith("docker kill") for command in read_record(folder).commands)
-
-
-def test_a_cell_of_the_notebook_kills_the_writer_and_is_recorded(lab: Lab) -> None:
-    lab.ensure_built()
-    lab.book("run", "--only", "20").expect(0)
-    first = writer(lab)
-    with opened(lab, "09_use_it.ipynb") as notebook:
-        for cell in ("09-parameters", "09-open", "09-kill"):
-            result = notebook.run(cell).passed()
-    result.passed(f"galera-{first}, then galera-")
-    record = read_record(lab.last_interactive_run)
-    assert [(change.host, change.action) for step in record.steps for change in step.made] == [(first, "fault")]
-    commands = record.commands
-    kills = [command for command in commands if command.text.startswith("docker kill")]
-    assert [(command.host, command.exit) for command in kills] == [(first, 0)]
-    assert not tables(lab)
 
 
 def test_nbval_checks_the_lab_that_the_environment_names(lab: Lab) -> None:
