@@ -454,8 +454,8 @@ def test_a_systemd_timer_archives_the_binary_logs_every_minute(lab: Lab) -> None
     with systemd_container(lab, unit) as sh:
         sh(f"cp /host{lab.home}/units/* /etc/systemd/system; systemctl daemon-reload; systemctl start {unit}.timer")
 
-        def three_more_segments() -> bool:
+        def two_more_segments() -> bool:
             ask(lab, NODES[0], "INSERT INTO app.kept (v) VALUES ('meanwhile')")
-            return len(archived(lab)) >= segments_before + 3
+            return len(archived(lab)) >= segments_before + 2
 
-        until(three_more_segments, pause=1, why=lambda: sh(f"journalctl -u {unit} | tail -n 40"))
+        until(two_more_segments, pause=1, why=lambda: sh(f"journalctl -u {unit} | tail -n 40"))

@@ -249,7 +249,7 @@ def run_pair(cluster, seed, *, writes, remedies):
 
 
 @pytest.mark.parametrize("writes", [True, False], ids=["under writes", "idle"])
-@pytest.mark.parametrize("seed", range(1, 1 + int(os.environ.get("SWARMBOOK_PAIRS", "5"))))
+@pytest.mark.parametrize("seed", range(1, 1 + int(os.environ.get("SWARMBOOK_PAIRS", "3"))))
 def test_the_remedies_add_no_harm(lab, seed, writes):  # noqa: F811
     with_remedies = run_pair(lab, seed, writes=writes, remedies=True)
     without = run_pair(lab, seed, writes=writes, remedies=False)

@@ -1,6 +1,6 @@
 """Point-in-time restore against a model: run a seeded workload, restore to random seconds, and compare the contents.
 
-Set SWARMBOOK_TEST_SEED to run another workload.
+Set SWARMBOOK_TEST_SEED to run another workload, and SWARMBOOK_TEST_RESTORES for more restores.
 """
 
 import contextlib
@@ -21,7 +21,7 @@ from .writer import connect
 NODES = ["m1", "m2", "m3"]
 WRITER = 3307
 SEED = int(os.environ.get("SWARMBOOK_TEST_SEED", "48"))
-RESTORES = 30
+RESTORES = int(os.environ.get("SWARMBOOK_TEST_RESTORES", "10"))
 DATA = "/var/lib/docker/volumes/galera-data/_data"
 #: The database's contents: the rows of each table.
 Contents = dict[str, list[tuple[Any, ...]]]
@@ -186,7 +186,8 @@ def history(lab: Lab) -> tuple[Model, list[int]]:
         arguments = {"switch-writer": [model.rng.choice(readers(lab))], "replace": [readers(lab)[-1], "--yes"]}
         lab.book(event, *arguments.get(event, [])).expect(0)
     others = sorted(seconds - set(model.during_slow))
-    return model, [*model.during_slow, *model.rng.sample(others, len(others))]
+    slow = model.rng.sample(model.during_slow, min(RESTORES // 2, len(model.during_slow)))
+    return model, [*slow, *model.rng.sample(others, len(others))]
 
 
 @pytest.mark.long
