@@ -19,7 +19,9 @@ DURATION_S = 12
 MAX_COMMITS_BEHIND = 100
 #: Each row of this column takes about 10 ms to compute.
 SLOW_COLUMN = "h CHAR(128) AS (SHA2(REPEAT(MD5(id), 100000), 512)) STORED"
-_STATE = """SELECT @@read_only IN ('0', 'OFF'), GROUP_CONCAT(VARIABLE_VALUE ORDER BY VARIABLE_NAME)
+#: A lagging member must answer too, so this read does not wait for replication.
+_STATE = """SET STATEMENT wsrep_sync_wait = 0 FOR
+SELECT @@read_only IN ('0', 'OFF'), GROUP_CONCAT(VARIABLE_VALUE ORDER BY VARIABLE_NAME)
 FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('wsrep_cluster_status', 'wsrep_last_committed')"""
 
 
