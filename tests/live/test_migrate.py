@@ -387,11 +387,10 @@ def test_a_migration_of_release_0_3_0_is_finished_despite_a_killed_cutover(lab, 
     with sources.mariadb("11.8", address, tmp_path / "source", *LOGGING, "--gtid-domain-id=4") as source:
         prepared(source)
         release = Release("1ee201f", lab, tmp_path)
-        unverified = replace(source, tls={})
-        with release.notebooks():
-            migrate(lab, unverified, "replicate", env={**ENVIRONMENT, "PYTHONPATH": str(release.source)}).expect(0)
-            killed = killed_after("read_only = ON", package=release.source)
-            assert migrate(lab, unverified, "cutover", "--yes", env=killed).code != 0
+        stage = ("migrate", *replace(source, tls={}).options, "--database", "app", "--stage")
+        release.swarmbook(*stage, "replicate", env=ENVIRONMENT)
+        killed = killed_after("read_only = ON", package=release.source)
+        assert release.attempt(*stage, "cutover", "--yes", env=killed).code != 0
         assert source.root("SELECT @@read_only, @@event_scheduler") == [(1, "OFF")]
         migrate(lab, source, "cutover", "--yes").refused(3, "SET GLOBAL event_scheduler = ON")
         source.root("SET GLOBAL read_only = OFF, event_scheduler = ON")

@@ -1,11 +1,13 @@
-"""A cluster built by release 0.2.0 upgrades in place. test_released_production.py adds backups and monitoring."""
+"""A cluster built by release 0.2.0 upgrades in place. The other test_released_*.py files are long."""
 
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.params import Params
 
-from .releases import Release
-from .test_released_production import NODES, RELEASE, member_image
+from .releases import Release, member_image
 from .writer import SQL, ask, written
+
+RELEASE = "edee5f5"
+NODES = ["u1", "u2"]
 
 
 def test_a_released_cluster_upgrades_without_losing_a_commit(make_lab, tmp_path):
