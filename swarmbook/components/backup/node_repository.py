@@ -3,7 +3,7 @@
 import contextlib
 import queue
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
 
@@ -12,7 +12,7 @@ from swarmbook.base.errors import WorldError
 from swarmbook.base.secrets import Secret
 from swarmbook.book.book import Book
 from swarmbook.components.backup.node_storage import NODE_REPOSITORY
-from swarmbook.components.backup.restic import Restic
+from swarmbook.components.backup.restic import SEGMENT_FILE, Restic
 from swarmbook.components.backup.services import repository_folder
 from swarmbook.components.images.delivery import member_image_on
 from swarmbook.ssh.channel import CommandStreams, Output, Sink
@@ -24,6 +24,8 @@ from swarmbook.ssh.compression import COMPRESS, decompressing_sink
 NODE_PASSWORD = "node-backup-password"  # noqa: S105  # not a password
 #: A node is not trusted, so its list of snapshots has a size limit.
 _MAX_LISTING_BYTES = 64 << 20
+#: A restore reads the newest segments to find its target, and again to replay them. This much of them stays in memory.
+_MAX_KEPT_BYTES = 64 << 20
 #: restic's exit code for a missing repository.
 _NO_REPOSITORY = 10
 #: The container has no log, because the log would store the backup unencrypted.
@@ -40,12 +42,28 @@ class NodeRepository(Restic):
         super().__init__(f"{node}:{self._folder}", password, book.params.backup_timeout)
         self._host = book.fleet[node]
         self._book = book
+        self._segments: dict[str, bytes] = {}
 
     @cached_property
     def _image(self) -> str:
         return member_image_on(self._book, self._host.name)
 
     def stream(self, name: str, file: str, stall_s: float | None = None) -> Iterator[bytes]:
+        if name in self._segments:
+            yield self._segments[name]
+            return
+        room = _MAX_KEPT_BYTES - sum(map(len, self._segments.values())) if file == SEGMENT_FILE else 0
+        kept = []
+        with contextlib.closing(self._dump(name, file)) as chunks:
+            for chunk in chunks:
+                room -= len(chunk)
+                if room > 0:
+                    kept.append(chunk)
+                yield chunk
+        if room > 0:
+            self._segments[name] = b"".join(kept)
+
+    def _dump(self, name: str, file: str) -> Generator[bytes]:
         chunks: queue.Queue[bytes] = queue.Queue(maxsize=16)
         abandoned = threading.Event()
 

@@ -48,13 +48,15 @@ _SERVER_TIMEOUT_S = 600
 
 
 def replay(
-    book: Book, restic: Restic, node: str, plan: RestorePlan, image: str, name: str, folder: str
+    book: Book, restic: Restic, node: str, plan: RestorePlan, image: str, name: str, folder: str, *, stop: bool = True
 ) -> ReplayPosition:
     """Replay the planned binary logs on a prepared backup in a folder of a node.
 
     Args:
         image: The members' image, which must exist on the node.
         name: The name of the temporary container.
+        stop: If false, the server keeps running in that container, and the caller must remove it. No server is started
+            unless the result has a ``started_at``.
 
     Raises:
         WorldError: A segment is damaged or cannot be replayed. The folder is then removed.
@@ -69,7 +71,10 @@ def replay(
         reached = log.end
         if log.has_transactions:
             _apply(book, host, reached.gtid, image=image, name=name, folder=folder)
-        host.run(sh("rm -rf @{logs}", logs=f"{folder}/{LOGS_FOLDER}"))
+            if stop:
+                _stop_server(host, name=name, folder=folder)
+        if stop or not log.has_transactions:
+            host.run(sh("rm -rf @{logs}", logs=f"{folder}/{LOGS_FOLDER}"))
     except CommandFailed as error:
         host.run(cleanup, check=False)
         raise _replay_error(node, error.seen or error.what) from None
@@ -139,7 +144,7 @@ def _send(book: Book, host: Host, log: RelayLog, size: int, image: str, name: st
 
 
 def _apply(book: Book, host: Host, gtid: str, image: str, name: str, folder: str) -> None:
-    """Start a temporary server on the data, apply the relay log up to a GTID, and stop the server."""
+    """Start a temporary server on the data, and apply the relay log up to a GTID."""
     options = [
         f"--tmpdir={_WORK_FOLDER}/scratch",
         f"--log-error={_WORK_FOLDER}/said.err",
@@ -152,6 +157,9 @@ def _apply(book: Book, host: Host, gtid: str, image: str, name: str, folder: str
     if not result.ok:
         raise _replay_error(host.name, result.stderr)
     require_applied(result.stdout, gtid, host.name)
+
+
+def _stop_server(host: Host, name: str, folder: str) -> None:
     stop = sh(
         "docker stop --time @{limit} @{name} >/dev/null && grep -q 'Shutdown complete' @{said}",
         limit=_SERVER_TIMEOUT_S,

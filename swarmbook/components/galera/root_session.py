@@ -1,7 +1,7 @@
 """Connect to a member as root, through the server's Unix socket."""
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from swarmbook.agent.paths import SOCKET
@@ -25,6 +25,17 @@ def root_cursor(host: Host, container: str, timeout_s: float, content: Content =
         connection.cursor() as cursor,
     ):
         yield cursor
+
+
+def select_as_root(host: Host, container: str, query: str, args: Sequence[object]) -> list[tuple[Any, ...]]:
+    """Return the rows of one of swarmbook's own queries, including the effects of all earlier commits."""
+    with (
+        translate_errors(f"a query failed on {host.name}", where=host.name, next="swarmbook status PARAMS"),
+        root_cursor(host, container, host.timeout_s) as cursor,
+    ):
+        cursor.execute("SET SESSION wsrep_sync_wait = 1")
+        cursor.execute(query, args)
+        return list(cursor.fetchall())
 
 
 def run_as_root(

@@ -10,6 +10,8 @@ from swarmbook.components.backup import choice
 from swarmbook.components.backup.binlog import Statement
 from swarmbook.components.backup.finding import ArchivedStatement, dropped_by, find_statements, segments_in
 from swarmbook.components.backup.locations import Locations
+from swarmbook.components.galera.agents import serving_writer_with_status
+from swarmbook.components.galera.root_session import select_as_root
 from swarmbook.model.pitr import format_time
 from swarmbook.params import Params
 from swarmbook.phases.restore.table_return import TEMPORARY_PREFIX
@@ -30,7 +32,8 @@ def is_in_place(params: Params) -> bool:
 
 def object_exists(book: Book) -> bool:
     """Tell whether the cluster has the table, view or database that ``restore_only`` names."""
-    return len(book.sql(_EXISTS_QUERY, [book.params.restore_only] * 2)) > 0
+    node, agent = serving_writer_with_status(book)
+    return bool(select_as_root(book.fleet[node], agent.container, _EXISTS_QUERY, [book.params.restore_only] * 2))
 
 
 def is_dropped(book: Book) -> bool:

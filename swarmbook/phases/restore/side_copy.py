@@ -17,6 +17,7 @@ from swarmbook.components.backup.temporary_server import LOGIN, start_server
 from swarmbook.components.galera.agents import find_writer
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.members import sql_command
+from swarmbook.components.galera.root_session import select_as_root
 from swarmbook.components.images.delivery import member_image_on
 from swarmbook.components.sql.replacements import record_replacement, whole_database
 from swarmbook.components.sql.schema import SchemaObject
@@ -34,7 +35,6 @@ from swarmbook.phases.restore.table_return import return_objects
 from swarmbook.ssh.hosts import Host
 
 _CONTAINER = "swarmbook-copy"
-_SERVER = f"{_CONTAINER}-source"
 #: The SQL comment that marks the new database as incomplete. A restore replaces an existing database only if it has
 #: this comment.
 _INCOMPLETE_COMMENT = "swarmbook: incomplete restore"
@@ -91,7 +91,7 @@ class RestoreCopy(Step[_CopyState, Params]):
             container=agents[node].container,
             free=book.fleet[node].ask(data_directory_probe(params, node)).free,
             source=next(_sources(book)),
-            comment=_comment(book, node),
+            comment=_comment(book, book.fleet[node], agents[node].container),
         )
 
     def plan(self, wanted: Params, seen: _CopyState) -> list[Change]:
@@ -179,9 +179,10 @@ def _describe(source: RestoreSource) -> str:
     return f"{point}, {source.reason}" if source.reason else point
 
 
-def _comment(book: Book, node: str) -> str | None:
-    query = "SELECT schema_comment AS text FROM information_schema.schemata WHERE schema_name = %s"
-    return next(iter(book.sql(query, [_target_database(book.params)], member=node).text), None)
+def _comment(book: Book, host: Host, container: str) -> str | None:
+    query = "SELECT schema_comment FROM information_schema.schemata WHERE schema_name = %s"
+    rows = select_as_root(host, container, query, [_target_database(book.params)])
+    return str(rows[0][0]) if rows else None
 
 
 def _restore(book: Book, seen: _CopyState) -> _CopyState:
@@ -191,31 +192,20 @@ def _restore(book: Book, seen: _CopyState) -> _CopyState:
     image = member_image_on(book, seen.node)
     folder = f"{data_folder(params)}/{COPY_FOLDER}"
     try:
-        host.run(cleanup_command(_SERVER, folder), check=False)  # a killed restore leaves its server running
-        fetch(book, source.repository, seen.node, snapshot=source.snapshot, image=image, name=_CONTAINER, folder=folder)
-        if source.replay_plan:
-            replay(
-                book, source.repository, seen.node, plan=source.replay_plan, image=image, name=_CONTAINER, folder=folder
-            )
-        # This server needs a different container name, because the replay's container is still being removed in the
-        # background.
-        options = ["--tmpdir=/tmp", "--max-allowed-packet=1G"]
-        start_server(
-            book,
-            host,
-            name=_SERVER,
-            image=image,
-            folder=folder,
-            options=options,
-            next="swarmbook backup PARAMS --verify",
-        )
+        place = {"image": image, "name": _CONTAINER, "folder": folder}
+        fetch(book, source.repository, seen.node, snapshot=source.snapshot, **place)
+        plan = source.replay_plan
+        is_running = plan and replay(book, source.repository, seen.node, plan=plan, stop=False, **place).started_at
+        if not is_running:
+            options = ["--tmpdir=/tmp", "--max-allowed-packet=1G"]
+            start_server(book, host, options=options, next="swarmbook backup PARAMS --verify", **place)
         database, table = _find_tables(host, params)
         target = Database(host, seen.container, ("--user=root",), _target_database(params), params.backup_timeout)
         load = _load_in_place if database.name == target.name else _load_copy
         findings = load(book, seen, database, target, table)
     finally:
-        host.run(cleanup_command(_SERVER, folder), check=False)
-    return replace(seen, comment=_comment(book, seen.node), findings=tuple(findings))
+        host.run(cleanup_command(_CONTAINER, folder), check=False)
+    return replace(seen, comment=_comment(book, host, seen.container), findings=tuple(findings))
 
 
 def _find_tables(host: Host, params: Params) -> tuple[Database, str]:
@@ -226,7 +216,7 @@ def _find_tables(host: Host, params: Params) -> tuple[Database, str]:
     parts = params.restore_only.split(".")
     listings = []
     for count in range(1, len(parts) + 1):
-        source = Database(host, _SERVER, LOGIN, ".".join(parts[:count]), params.backup_timeout)
+        source = Database(host, _CONTAINER, LOGIN, ".".join(parts[:count]), params.backup_timeout)
         if is_in_place(params) and source.name != params.restore_into:
             continue
         table = ".".join(parts[count:])

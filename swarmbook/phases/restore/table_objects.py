@@ -97,7 +97,9 @@ def _definition_sql(item: SchemaObject) -> str:
 def foreign_keys(database: Database, tables: Collection[str]) -> list[ForeignKey]:
     """List the foreign keys of these tables."""
     keys = []
-    all_columns = _rows(database, _KEY_COLUMNS_SQL)
+    all_columns = _rows(database, _KEY_COLUMNS_SQL) if tables else []
+    if not any(row[0] in tables for row in all_columns):
+        return []
     for table, name, on_update, on_delete in _rows(database, _KEY_RULES_SQL):
         if table in tables:
             rows = [row for row in all_columns if row[:2] == [table, name]]
