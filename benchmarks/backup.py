@@ -51,7 +51,7 @@ def insert_rows(book: Book, machines: Machines, gb: float) -> None:
         _run(machines, node, member_script(book, node, f'mariadb -u root app -e "{sql}"'))
 
 
-def _time_by_hand(lab: Lab) -> tuple[float, float]:
+def time_by_hand(lab: Lab) -> tuple[float, float]:
     """Return the seconds for a backup and a restore by hand, on the last node."""
     environment = os.environ | {
         "RESTIC_REPOSITORY": str(lab.home / secrets.token_hex(4)),
@@ -95,7 +95,7 @@ def _step_seconds(lab: Lab, title: str) -> float:
 
 def measure_round(lab: Lab) -> dict[str, tuple[float, float, float]]:
     """Return the seconds by hand, of swarmbook's step and of its command, for a backup and a restore."""
-    backup_s, restore_s = _time_by_hand(lab)
+    backup_s, restore_s = time_by_hand(lab)
     # Use a new repository, as by hand, so that restic cannot skip the data of an earlier round.
     repository = {"backup_repository": str(lab.home / secrets.token_hex(4))}
     lab.params.write_text(yaml.safe_dump(yaml.safe_load(lab.params.read_text("utf-8")) | repository), "utf-8")
