@@ -190,6 +190,7 @@ NEEDS_steps := ssh
 NEEDS_ratio := mmdebstrap
 NEEDS_operate := sysbench stress-ng
 NEEDS_backup := restic
+NEEDS_interfaces := restic
 NEEDS_size := restic
 NEEDS_rounds := restic rclone
 NEEDS_sizing := sysbench
@@ -203,7 +204,7 @@ BENCH_OPTIONS = $(foreach each,NODES REPEAT ONLY GB SCALE TRANSACTIONS HOSTS FAU
 option = --$(shell echo $(1) | tr A-Z a-z)
 
 .PHONY: bench
-bench: $(DEV) ## run a benchmark (WHAT=build, defaults, idle, operate, outage, failover, backup, maintenance, node_off, release, rounds, size, sizing, stock, transfers, plugins, definitions, schema, notebook, steps, tables, history, hosts, ratio or first_hour; see docs/performance.md)
+bench: $(DEV) ## run a benchmark (WHAT=build, interfaces, growth, defaults, idle, operate, outage, failover, backup, maintenance, node_off, release, rounds, size, sizing, stock, transfers, plugins, definitions, schema, notebook, steps, tables, history, hosts, ratio or first_hour; see docs/performance.md)
 	@tools/needs.sh $(BENCH_NEEDS)
 	@$(BIN)/python -m benchmarks.$(WHAT) $(AGAINST) $(BENCH_OPTIONS)
 

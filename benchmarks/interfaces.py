@@ -22,6 +22,11 @@ from tools.lab import Lab, columns, describe_machine, interrupt, new_lab
 _SIZES = (20_000, 200_000)
 _NODES = ("sw1", "sw2", "sw3")
 _INTERFACES = ("command", "Python", "papermill", "JupyterLab")
+#: Notebook 08 ends with an exercise that stops a node, which is not part of the job.
+_RUN_CELLS = """import sys, nbclient, nbformat
+notebook = nbformat.read(sys.argv[1], 4)
+notebook.cells = [cell for cell in notebook.cells if not cell.source.startswith("outage.")]
+nbclient.execute(notebook)"""
 _ALL_ROWS = "SELECT * FROM app.orders"
 
 
@@ -150,7 +155,7 @@ def _measure(lab: Lab, job: _Job, interface: str) -> float | None:
     if interface == "papermill":
         return lab.execute(interface, [str(lab.programs / "papermill"), notebook, "out.ipynb", "-f", str(file)])
     environment = ["env", f"JPY_SESSION_NAME={notebook}", f"SWARMBOOK_PARAMS={file}"]
-    return lab.execute(interface, [*environment, str(lab.programs / "jupyter-execute"), notebook])
+    return lab.execute(interface, [*environment, str(lab.programs / "python"), "-c", _RUN_CELLS, notebook])
 
 
 def _measure_size(size: int, names: Sequence[str], repeat: int) -> list[list[str]]:

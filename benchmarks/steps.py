@@ -19,11 +19,12 @@ from pathlib import Path
 import nbformat
 import yaml
 
+from benchmarks.paired import ratio_of
 from tools.lab import Lab, new_lab
 
 _PEERS = ("ansible-core==2.19.15", "pyinfra==3.10.0")
 #: The highest acceptable ratio of swarmbook's time to each peer's.
-_TARGETS = {"ansible": 1.0, "pyinfra": 1.5}
+_TARGETS = {"ansible": 1.0, "pyinfra": 1.0}
 _NODES = ("sw1", "sw2", "sw3")
 _FOLDERS = [f"/srv/bench/app{number}" for number in range(10)]
 _CONTENT = "workers=4\n"
@@ -127,8 +128,9 @@ def main() -> None:
         median = statistics.median(times)
         line = f"{case}, {tool}: median {median:.1f} s, from {min(times):.1f} to {max(times):.1f} s"
         if tool in _TARGETS:
-            ratio = statistics.median(seconds[case, "swarmbook"]) / median
-            line += f"; swarmbook's ratio: {ratio:.2f}, target: at most {_TARGETS[tool]}"
+            line += (
+                f"; swarmbook's ratio: {ratio_of(seconds[case, 'swarmbook'], times)}, target: at most {_TARGETS[tool]}"
+            )
         print(line)
     print(f"{', '.join(_PEERS)}; load average: {os.getloadavg()[1]:.1f}")
 
