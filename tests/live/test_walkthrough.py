@@ -13,7 +13,7 @@ from .test_notebook_commands import NODES, SHELL_BLOCKS, run_script
 
 pytestmark = pytest.mark.long
 
-PATH = ["00", "01", "02", "03", "04", "05", "06", "07", "08", "09"]
+PATH = ["00", "01", "02", "03", "04", "05", "06", "07", "08", "11", "09"]
 #: The text that each configuration, inspection and "Try it" cell must show, by cell ID.
 SHOWS = {
     "01-config": ["Host sw1", "StrictHostKeyChecking yes"],
@@ -53,8 +53,7 @@ _finished: list[str] = []
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    # The walkthrough ends before notebook 11, so `status` would report the missing schedulers.
-    lab = make_lab(NODES, defaults=True, with_backups=False)
+    lab = make_lab(NODES, defaults=True)
     lab.book("ls")  # any command marks the lab for cleanup
     return lab
 
@@ -73,7 +72,9 @@ def test_each_notebook_runs_from_top_to_bottom(lab: Lab, number: str) -> None:
                 for source in notebook.boxes(cell["id"], "python"):
                     notebook.execute(source).passed()
             if cell["id"] == "08-start":
-                until(lambda: lab.book("status").code == 0, pause=1)
+                until(lambda: writer(lab), pause=1)
+    if number == "11":
+        lab.book("status").expect(0, "Latest restorable point")
     _finished.append(number)
 
 

@@ -45,7 +45,7 @@ def test_the_links_to_the_next_notebook_form_a_single_sequence(root: Path) -> No
     path = ["00"]
     while path[-1] != "09" and len(path) < len(PHASES):
         path.append(re.findall(r"\*\*Next:\*\*.*?\]\((\d\d)_", cell(root, f"{path[-1]}-end"))[0])
-    assert path == ["00", *BUILD, "09"]
+    assert path == ["00", *BUILD, "11", "09"]
 
 
 @pytest.mark.parametrize("number", BUILD)
