@@ -23,6 +23,7 @@ typedef struct
   token verb;          /* such as CREATE */
   token object;        /* such as TABLE; empty for an object without rules, such as a user */
   int ignore;          /* ALTER IGNORE */
+  int is_conditional;  /* IF EXISTS or IF NOT EXISTS */
 } statement;
 
 /* The functions whose value depends on the member or on the client's login. The time is replicated with the statement. */
@@ -86,6 +87,7 @@ static inline statement read_statement(const query *q, char *start)
     if (is_any(t, objects) || IS_ANY(t, "USER", "ROLE", "SERVER")) break;
     s.ignore |= is(t, "IGNORE");
   }
+  s.is_conditional = is(after(q, s.object), "IF");
   return s;
 }
 
@@ -100,11 +102,6 @@ static inline int builds_table(const statement *s)
   return is(s->object, "INDEX") || (is_table && IS_ANY(s->verb, "CREATE", "ALTER", "OPTIMIZE", "REPAIR"));
 }
 
-static inline int has_existence_clause(const query *q, const statement *s)
-{
-  return is(after(q, s->object), "IF");
-}
-
 /* Returns the end of the number that begins with the token `t`, or NULL. A number such as +1.5e-3 consists of several tokens. */
 static inline char *end_of_number(const query *q, token t)
 {
@@ -116,29 +113,22 @@ static inline char *end_of_number(const query *q, token t)
   return end > text ? t.start + (end - text) : NULL;
 }
 
-/* Returns the first clause NOWAIT or WAIT n after the token `t`, or an empty token. */
-static inline token find_wait_clause(const query *q, const statement *s, token t)
+/* Erases each clause NOWAIT or WAIT n. */
+static inline void erase_wait_clauses(const query *q, char *start)
 {
   /* After these, a word is a name. */
   static const char *const before_name[] = {"TABLE", "TABLES", "INDEX", "EXISTS", "ON", "TO", "TRUNCATE", ",", ".", "(", NULL};
-  token none = {q->end, q->end};
+  statement s = read_statement(q, start);
   char *end;
-  if (!(IS_ANY(s->object, "TABLE", "TABLES", "INDEX") || is(s->verb, "TRUNCATE")) || is_statement(s, "CREATE", "TABLE")) return none;
-  for (token last = t; !ends_statement(t = after(q, last)); last = t)
+  if (!(IS_ANY(s.object, "TABLE", "TABLES", "INDEX") || is(s.verb, "TRUNCATE")) || is_statement(&s, "CREATE", "TABLE")) return;
+  for (token t, last = is_empty(s.object) ? s.verb : s.object; !ends_statement(t = after(q, last)); last = t)
   {
     if (is_any(last, before_name) || is_any(t, before_name) || IS_ANY(t, "IF", "NOT")) continue;
-    if (is(t, "NOWAIT")) return t;
-    if (is(t, "WAIT") && (end = end_of_number(q, after(q, t)))) return (token) {t.start, end};
+    if (is(t, "NOWAIT")) erase(q, t);
+    else if (is(t, "WAIT") && (end = end_of_number(q, after(q, t)))) erase(q, (token) {t.start, end});
     /* In ALTER TABLE, the clause can only follow the table's name. */
-    if (is(s->verb, "ALTER")) break;
+    if (is(s.verb, "ALTER")) return;
   }
-  return none;
-}
-
-static inline void erase_wait_clauses(const query *q, char *start)
-{
-  statement s = read_statement(q, start);
-  for (token wait = is_empty(s.object) ? s.verb : s.object; !is_empty(wait = find_wait_clause(q, &s, wait));) erase(q, wait);
 }
 
 /* Tells whether the token `t` of an expression has another value on each member. `last` is the token before it. */
@@ -198,14 +188,8 @@ static inline row_effect effect_on_rows(const query *q, const statement *s)
 /* Tells whether the members would compute different times for an event. The server replaces a stored program's variables itself. */
 static inline int has_member_schedule(const query *q, const statement *s)
 {
-  token last = s->object, t = after(q, last);
-  while (!is_empty(t) && !is(t, "DO") && !(is(last, "ON") && is(t, "SCHEDULE"))) last = t, t = after(q, t);
-  if (!is(t, "SCHEDULE")) return 0;
-  for (last = t, t = after(q, t); !ends_statement(t); last = t, t = after(q, t))
-  {
-    if (IS_ANY(t, "DO", "ON", "RENAME", "ENABLE", "DISABLE", "COMMENT")) break;
+  for (token last = read_table(q, s->object).name, t = after(q, last); !ends_statement(t) && !is(t, "DO"); last = t, t = after(q, t))
     if (is_member_value(q, last, t)) return 1;
-  }
   return 0;
 }
 

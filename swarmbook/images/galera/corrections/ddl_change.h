@@ -19,7 +19,6 @@ typedef struct
   query_event event;
   token sent;               /* the text that the client sent */
   statement as_sent;
-  int has_existence_clause; /* in that text */
   token text;               /* the text to replicate: that of the client, or the server's version in the event */
   query q;                  /* reads the server's version */
   statement replicated;
@@ -40,12 +39,6 @@ static table_name table_of_key(const change *c, size_t index)
 }
 
 #define IS_COMMAND(c, ...) IS_ANY(((token) {(char *) (c)->command, strchr((c)->command, 0)}), __VA_ARGS__)
-
-/* Galera replicates these as text if they have a comment for version 99997, or if wsrep_mode names their table's engine. */
-static inline int changes_rows(const change *c)
-{
-  return IS_COMMAND(c, "insert", "insert_select", "replace", "replace_select", "update", "update_multi", "delete", "delete_multi", "load");
-}
 
 /* Returns the session's database without a table. In the event, it follows the status variables. */
 static inline table_name default_database(const change *c)

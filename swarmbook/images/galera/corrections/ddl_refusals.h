@@ -112,7 +112,7 @@ static const char *find_refusal(const change *c)
   int moves_partition = is_statement(s, "ALTER", "TABLE") && has_token(q, s->object, "PARTITION") &&
                         (has_token(q, s->object, "EXCHANGE") || has_token(q, s->object, "CONVERT"));
   if (meets_invalid_key(c))
-    return "a foreign key of this or a related table does not fit its parent's type or index. Use ALTER TABLE ... DROP FOREIGN KEY first";
+    return "a foreign key of this or a related table does not fit its parent's type or index. Use ALTER TABLE ... DROP FOREIGN KEY for each key first";
   if (is_empty(s->object)) return NULL;
   if (thd_tx_is_read_only(c->thd)) return "they ignore that this session is read-only. Use SET SESSION TRANSACTION READ WRITE first";
   if (is(s->verb, "RENAME") && has_temporary_table(c, 2)) return "they lack this temporary table. Use ALTER TABLE ... RENAME TO";

@@ -26,7 +26,7 @@ static void restore_query(MYSQL_THD thd)
 static int needs_sent_text(const change *c)
 {
   if (IS_COMMAND(c, "alter_event")) return 1; /* see examine */
-  if (is(c->as_sent.object, "VIEW") && (is(c->as_sent.verb, "ALTER") || c->has_existence_clause)) return 1;
+  if (is(c->as_sent.object, "VIEW") && (is(c->as_sent.verb, "ALTER") || c->as_sent.is_conditional)) return 1;
   return is(c->as_sent.verb, "CREATE") && IS_ANY(c->as_sent.object, "VIEW", "PROCEDURE", "FUNCTION") && !sends_utf8(c->thd);
 }
 
@@ -46,8 +46,8 @@ static int write_statement(FILE *stream, const change *c)
     if (count) fputs(has_settings ? " " : " FOR ", stream);
   }
   /* The server loses IF EXISTS when it removes temporary tables from the statement. A replication thread always acts as if it had it. */
-  else if (is(s.verb, "DROP") && IS_ANY(s.object, "TABLE", "SEQUENCE") && !has_existence_clause(&q, &s) &&
-           (c->has_existence_clause || is_replication_thread(c->thd)))
+  else if (is(s.verb, "DROP") && IS_ANY(s.object, "TABLE", "SEQUENCE") && !s.is_conditional &&
+           (c->as_sent.is_conditional || is_replication_thread(c->thd)))
   {
     rest = s.object.end;
     write_text(stream, c->text.start, rest);
@@ -82,7 +82,6 @@ static int correct_events(const change *c, wsrep_buffer *events)
   {
     token event = row_settings_event(c->thd, QUERY_COMPRESSED_EVENT, old->has_checksum);
     if ((is_written = event.start != NULL)) write_text(stream, event.start, event.end);
-    free(event.start);
   }
   write_text(stream, old->second, old->start);
   start = ftell(stream);

@@ -103,10 +103,8 @@ static inline void write_account(FILE *stream, MYSQL_THD thd)
 /* This variable must be the last, because MariaDB 10.11 does not know it, and stops reading there. */
 static inline void write_collations(FILE *stream, MYSQL_THD thd)
 {
-  void *collations = MYSQL_VERSION_ID < 110000 ? NULL : VARIABLE("character_set_collations");
-  const collation_map *map;
-  if (!collations) return;
-  map = session_value(collations, thd, NULL);
+  const collation_map *map = MYSQL_VERSION_ID < 110000 ? NULL : session_value(VARIABLE("character_set_collations"), thd, NULL);
+  if (!map) return;
   fprintf(stream, "%c%c", Q_CHARACTER_SET_COLLATIONS, map->count);
   for (unsigned int i = 0; i < map->count; i++)
   {

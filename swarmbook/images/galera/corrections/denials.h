@@ -25,7 +25,7 @@ static const char *find_denial(const change *c)
   if (names_current_role(c)) return "they do not know this session's role. Name the role";
   if (IS_COMMAND(c, "grant", "revoke", "grant_role", "revoke_role")) return check_grant(c);
   if (IS_COMMAND(c, "set_option")) return check_account_setting(c);
-  if (changes_rows(c) && has_galera_comment(c->event.text) && !c->is_administrator)
+  if (is_row_change(c->thd) && has_galera_comment(c->event.text) && !c->is_administrator)
     return "they would run this statement with all privileges. Remove the comment for version 99997";
   return NULL;
 }

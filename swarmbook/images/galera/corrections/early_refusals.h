@@ -19,17 +19,12 @@ static int inserts_old_history(MYSQL_THD thd, token text)
   return contains(text, OLD_END_OF_TIME) && (contains(text, "row_end") || !may_set_definer(thd));
 }
 
-static int has_own_limit(MYSQL_THD thd, void *variable)
-{
-  return memcmp(session_value(variable, thd, NULL), global_value(variable, thd, NULL), sizeof(long long));
-}
-
 /* If SET PASSWORD reaches a limit before it is replicated, the server reports success. */
 static int sets_password_under_limit(MYSQL_THD thd, const query *q, const statement *s)
 {
   if (!is(s->verb, "SET") || !is(after(q, s->verb), "PASSWORD")) return 0;
   if (contains((token) {s->first_setting.start, s->settings_end.start}, "max_")) return 1;
-  return has_own_limit(thd, VARIABLE("max_statement_time")) || has_own_limit(thd, VARIABLE("max_session_mem_used"));
+  return has_own_value(thd, VARIABLE("max_statement_time")) || has_own_value(thd, VARIABLE("max_session_mem_used"));
 }
 
 /* Returns the reason for refusing a statement, or NULL. */

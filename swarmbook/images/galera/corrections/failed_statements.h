@@ -14,10 +14,8 @@
 
 extern char wsrep_emulate_bin_log;
 #if MYSQL_VERSION_ID < 110000
-extern void *binary_log __asm__("binlog_hton");
 #define JOIN_SYMBOL "_Z17trans_register_haP3THDbP10handlertony"
 #else
-extern char binary_log[] __asm__("binlog_tp");
 #define JOIN_SYMBOL "_Z17trans_register_haP3THDbP23transaction_participanty"
 #endif
 void join_transaction(MYSQL_THD thd, bool is_whole_transaction, void *participant, unsigned long long id) __asm__(JOIN_SYMBOL);

@@ -63,17 +63,11 @@ static int has_invalid_key(const table_name *table, int also_as_parent)
   return finds_key(mismatched_type_query, table, also_as_parent) || finds_key(missing_index_query, table, also_as_parent);
 }
 
-/* Tells whether every clause of an ALTER TABLE statement drops a foreign key or a constraint. */
-static int only_drops_keys(const query *q, const statement *s)
+/* Tells whether the only clause of an ALTER TABLE statement drops a foreign key or a constraint. */
+static int only_drops_key(const query *q, const statement *s)
 {
-  token t = find_outer(q, s->object, "DROP");
-  if (is_empty(t) || find_outer(q, s->object, ",").start < t.start) return 0;
-  while (is(t, "DROP") && IS_ANY(after(q, t), "FOREIGN", "CONSTRAINT"))
-  {
-    if (is_empty(t = find_outer(q, t, ","))) return 1;
-    t = after(q, t);
-  }
-  return 0;
+  token clause = after(q, read_table(q, s->object).name);
+  return is(clause, "DROP") && IS_ANY(after(q, clause), "FOREIGN", "CONSTRAINT") && is_empty(find_outer(q, clause, ","));
 }
 
 /* With foreign_key_checks = 0, the statements that can repair the key still run, as when a dump replaces one table after another. */
@@ -91,7 +85,7 @@ static int meets_invalid_key(const change *c)
   int names_several = IS_ANY(s->verb, "RENAME", "OPTIMIZE", "REPAIR") || (is(s->verb, "DROP") && !is(s->object, "INDEX"));
   size_t count = names_several ? c->key_count : 1 + (alters && renames);
   if (!IS_ANY(s->object, "TABLE", "TABLES", "INDEX") && !is(s->verb, "TRUNCATE")) return 0;
-  if (is_new_table || (alters && only_drops_keys(q, s)) || !(renames || has_checks || can_copy)) return 0;
+  if (is_new_table || (alters && only_drops_key(q, s)) || !(renames || has_checks || can_copy)) return 0;
   for (size_t i = 0; i < count; i++)
   {
     table_name table = table_of_key(c, i);

@@ -36,7 +36,7 @@ static bool keep_one_phase(void *variable, MYSQL_THD thd, enum enum_var_type sco
 
 static bool keep_row_image(void *variable, MYSQL_THD thd, enum enum_var_type scope)
 {
-  *(unsigned long *) session_value(variable, thd, NULL) = *(unsigned long *) global_value(variable, thd, NULL);
+  reset_value(thd, variable, sizeof(unsigned long));
   return false;
 }
 
@@ -50,9 +50,9 @@ static bool keep_total_order(void *variable, MYSQL_THD thd, enum enum_var_type s
 /* This setting changes the results of queries, so it is refused instead of ignored. */
 static bool keep_precision(void *variable, MYSQL_THD thd, enum enum_var_type scope)
 {
-  unsigned long *own = session_value(variable, thd, NULL), *global = global_value(variable, thd, NULL);
-  if (scope == SHOW_OPT_GLOBAL || *own == *global || !wsrep_on(thd) || !wsrep_thd_is_local(thd) || thd_is_slave(thd) || runs_only_here()) return false;
-  *own = *global;
+  if (scope == SHOW_OPT_GLOBAL || !has_own_value(thd, variable)) return false;
+  if (!wsrep_on(thd) || !wsrep_thd_is_local(thd) || thd_is_slave(thd) || runs_only_here()) return false;
+  reset_value(thd, variable, sizeof(unsigned long));
   report_refusal("a standby or a restore would compute generated columns with another precision. Use CAST, or mariadb_settings");
   return true;
 }

@@ -8,32 +8,20 @@
 #pragma once
 #include "session.h"
 
-#define CF_CHANGES_DATA (1U << 0)
-#define CF_AUTO_COMMIT_TRANS (3U << 6)
 #define NO_TRANSACTION (~0ULL)
 /* An object points past the first two entries of its class's method table. */
 enum { FIRST_METHOD = 2 };
 
-extern unsigned int sql_command_flags[];
 extern void *client_state_methods[] __asm__("_ZTV18Wsrep_client_state");
 unsigned long long wsrep_thd_transaction_id(const MYSQL_THD thd);
 int start_galera_transaction(void *client_state, const unsigned long long *id)
   __asm__("_ZN5wsrep12client_state17start_transactionERKNS_14transaction_idE");
 
-static inline void *client_state_of(MYSQL_THD thd)
-{
-  static _Atomic size_t index;
-  return find_member(thd, &client_state_methods[FIRST_METHOD], &index);
-}
-
-static inline int is_row_change(MYSQL_THD thd)
-{
-  return (sql_command_flags[thd_sql_command(thd)] & (CF_CHANGES_DATA | CF_AUTO_COMMIT_TRANS)) == CF_CHANGES_DATA;
-}
-
 /* Must be called when a statement locks a table for writing. By then, it has opened all its tables. */
 static inline void restart_lost_transaction(MYSQL_THD thd, unsigned long long query_id)
 {
+  static _Atomic size_t index;
   int is_lost = is_row_change(thd) && wsrep_thd_is_local(thd) && wsrep_thd_transaction_id(thd) == NO_TRANSACTION;
-  if (is_lost && client_state_of(thd)) start_galera_transaction(client_state_of(thd), &query_id);
+  void *client_state = is_lost ? find_member(thd, &client_state_methods[FIRST_METHOD], &index) : NULL;
+  if (client_state) start_galera_transaction(client_state, &query_id);
 }

@@ -39,12 +39,6 @@ static __thread event_reader reader; /* reads that write set */
 static __thread MYSQL_THD write_set_owner; /* its session, which is not the current one when a fragment is certified */
 static int (*galera_certify)(wsrep_provider *, uint64_t connection, void *handle, uint32_t flags, wsrep_position *position, void *callback);
 
-static int refuse(const char *reason)
-{
-  report_refusal(reason);
-  return WSREP_NOT_ALLOWED;
-}
-
 static void read_replicated(change *c, token text)
 {
   c->q = statement_ending_at(c->thd, text.end);
@@ -64,7 +58,7 @@ static int has_converted_text(const change *c)
 /* Returns the reason for refusing a statement that the other members could read as another statement, or NULL. */
 static const char *check_text(const change *c)
 {
-  if (has_galera_comment(c->text) && !changes_rows(c)) return "they would skip the comment for version 99997. Remove it";
+  if (has_galera_comment(c->text) && !is_row_change(c->thd)) return "they would skip the comment for version 99997. Remove it";
   if (may_be_parsed_differently(c))
     return "they could parse this statement with another sql_mode or character set. Set those first, and send it directly or reconnect";
   if (!sends_utf8(c->thd) && has_converted_text(c))
@@ -83,7 +77,6 @@ static const char *examine(change *c, const wsrep_buffer *events, size_t count)
   c->sent = sent->str ? (token) {sent->str, sent->str + sent->length} : c->event.text;
   read_replicated(c, c->sent);
   c->as_sent = c->replicated;
-  c->has_existence_clause = has_existence_clause(&c->q, &c->as_sent);
   /* In a stored program, the server builds its version of ALTER EVENT from memory that it has freed. */
   if (!IS_COMMAND(c, "alter_event")) read_replicated(c, c->event.text);
   c->text = needs_sent_text(c) ? c->sent : c->event.text;
@@ -101,16 +94,16 @@ static int start_schema_change(wsrep_provider *provider, uint64_t connection, co
   change c = {_current_thd(), keys, key_count};
   const char *refusal;
   wsrep_buffer corrected = {NULL};
-  int status;
+  int status = WSREP_NOT_ALLOWED;
   if (!c.thd || !count) return galera.to_execute_start(provider, connection, keys, key_count, events, count, flags, position);
   *position = (wsrep_position) {.seqno = -1};
   if (!take_turn(c.thd)) return WSREP_TRX_FAIL;
   c.command = command_of(c.thd);
   c.is_administrator = may_set_definer(c.thd);
   lift_limits(c.thd);
-  if ((refusal = examine(&c, events, count))) status = refuse(refusal);
-  else if (!apply_settings_in_replica(&c)) status = refuse("the replication thread cannot apply this statement's settings");
-  else if (!correct_events(&c, &corrected)) status = refuse("safe_ddl is out of memory");
+  if ((refusal = examine(&c, events, count))) report_refusal(refusal);
+  else if (!apply_settings_in_replica(&c)) report_refusal("the replication thread cannot apply this statement's settings");
+  else if (!correct_events(&c, &corrected)) report_refusal("safe_ddl is out of memory");
   else status = galera.to_execute_start(provider, connection, keys, key_count, &corrected, 1, flags | WSREP_FLAG_PA_UNSAFE, position);
   free(corrected.data);
   commits_wait = 0;
@@ -192,7 +185,6 @@ static int append_data(wsrep_provider *provider, wsrep_handle *handle, const wsr
   {
     token event = row_settings_event(thd, QUERY_EVENT, 0);
     status = event.start ? galera.append_data(provider, handle, &(wsrep_buffer) {event.start, length_of(event)}, 1, type, true) : WSREP_CONN_FAIL;
-    free(event.start);
   }
   for (size_t i = 0; i < count && status == WSREP_OK; i++) status = append_table_keys(provider, handle, data[i]);
   return status == WSREP_OK ? galera.append_data(provider, handle, data, count, type, copy) : status;

@@ -7,7 +7,7 @@
 #pragma once
 #include "ddl_change.h"
 
-static __thread question *pending_reset;
+static __thread question pending_reset;
 
 /* A statement that is cut off here fails, which stops the replication. */
 static void add_assignment(question *statement, token start, const char *end)
@@ -19,10 +19,9 @@ static void add_assignment(question *statement, token start, const char *end)
 /* logging_plugin.c calls this function when a replication thread has run a statement. Running SQL would clear its error. */
 void reset_replica_settings(MYSQL_THD thd)
 {
-  if (!pending_reset || thd_get_error_number(thd)) return;
-  run_without_galera(thd, pending_reset);
-  free(pending_reset);
-  pending_reset = NULL;
+  if (!*pending_reset.sql || thd_get_error_number(thd)) return;
+  run_without_galera(thd, &pending_reset);
+  *pending_reset.sql = 0;
 }
 
 /* Returns 0 if the settings could not be applied. */
@@ -45,8 +44,7 @@ static int apply_settings_in_replica(const change *c)
   }
   if (!*set.sql) return 1;
   reset_replica_settings(c->thd);
-  if (!(pending_reset = malloc(sizeof reset))) return 0;
-  *pending_reset = reset;
+  pending_reset = reset;
   run_without_galera(c->thd, &set);
   return !set.error;
 }

@@ -10,40 +10,27 @@
 #define STOCK_PRECISION 4
 extern void *my_tz_SYSTEM;
 
-typedef struct
+static inline unsigned long precision_of(MYSQL_THD thd)
 {
-  void **time_zone;
-  unsigned long *precision;
-  collation_map *collations; /* NULL in MariaDB 10.11 */
-} row_settings;
-
-static inline row_settings row_settings_of(MYSQL_THD thd, void *(*address_of)(void *variable, MYSQL_THD thd, void *base))
-{
-  return (row_settings) {
-    .time_zone = address_of(VARIABLE("time_zone"), thd, NULL),
-    .precision = address_of(VARIABLE("div_precision_increment"), thd, NULL),
-    .collations = MYSQL_VERSION_ID < 110000 ? NULL : address_of(VARIABLE("character_set_collations"), thd, NULL),
-  };
+  return *(unsigned long *) session_value(VARIABLE("div_precision_increment"), thd, NULL);
 }
 
 static inline int has_own_row_settings(MYSQL_THD thd)
 {
-  row_settings own = row_settings_of(thd, session_value), global = row_settings_of(thd, global_value);
   /* After SET GLOBAL, this member's values are not those of the others. */
-  int is_stock = *own.time_zone == my_tz_SYSTEM && *own.precision == STOCK_PRECISION;
-  return !is_stock || *own.time_zone != *global.time_zone || *own.precision != *global.precision;
+  int is_stock = *(void **) session_value(VARIABLE("time_zone"), thd, NULL) == my_tz_SYSTEM && precision_of(thd) == STOCK_PRECISION;
+  return !is_stock || has_own_value(thd, VARIABLE("time_zone")) || has_own_value(thd, VARIABLE("div_precision_increment"));
 }
 
 static inline void reset_row_settings(MYSQL_THD thd)
 {
-  row_settings own = row_settings_of(thd, session_value), global = row_settings_of(thd, global_value);
-  *own.time_zone = *global.time_zone;
-  *own.precision = *global.precision;
-  if (own.collations) *own.collations = *global.collations;
+  reset_value(thd, VARIABLE("time_zone"), sizeof(void *));
+  reset_value(thd, VARIABLE("div_precision_increment"), sizeof(unsigned long));
+  if (MYSQL_VERSION_ID >= 110000) reset_value(thd, VARIABLE("character_set_collations"), sizeof(collation_map));
 }
 
 /*
-  Returns the event, which the caller must free. Empty without memory.
+  Returns the event, which is valid until this thread's next call. Empty without memory.
 
   The event must never fail. Each member has its own time zone tables, so an applier that lacks a named zone keeps its own zone.
   A schema change needs the type QUERY_COMPRESSED_EVENT. An applier would take a GTID for a QUERY_EVENT, which this member does not.
@@ -51,19 +38,20 @@ static inline void reset_row_settings(MYSQL_THD thd)
 static inline token row_settings_event(MYSQL_THD thd, int type, int has_checksum)
 {
   static const MYSQL_CONST_LEX_STRING base;
+  static __thread char event[4096];
   /* A session's own zone can be read without a lock. */
   const char *zone = value_address(VARIABLE("time_zone"), thd, SHOW_OPT_SESSION, &base);
   int is_named = *zone != '+' && *zone != '-' && strcmp(zone, "SYSTEM");
-  char *event = NULL, text[4096];
+  char text[4096];
   size_t size, status_size;
   int length, is_written;
-  FILE *stream = open_memstream(&event, &size);
+  FILE *stream = fmemopen(event, sizeof event, "w");
   if (!stream) return (token) {NULL, NULL};
   write_integer(stream, 0, STATUS_OFFSET);
   if (!is_named) fprintf(stream, "%c%c%s", Q_TIME_ZONE, (int) strlen(zone), zone);
   write_collations(stream, thd);
   status_size = ftell(stream) - STATUS_OFFSET;
-  length = snprintf(text, sizeof text, "SET div_precision_increment = %lu", *row_settings_of(thd, session_value).precision);
+  length = snprintf(text, sizeof text, "SET div_precision_increment = %lu", precision_of(thd));
   if (is_named)
   {
     sql_name name = as_string(zone);
@@ -73,11 +61,8 @@ static inline token row_settings_event(MYSQL_THD thd, int type, int has_checksum
   fputc(0, stream); /* ends the empty database name */
   is_written = type == QUERY_EVENT ? fputs(text, stream) != EOF : write_compressed(stream, text);
   if (has_checksum) write_integer(stream, 0, CHECKSUM_SIZE);
-  if (fclose(stream) || !is_written)
-  {
-    free(event);
-    return (token) {NULL, NULL};
-  }
+  size = ftell(stream);
+  if (fclose(stream) || !is_written) return (token) {NULL, NULL};
   complete_event((token) {event, event + size}, type, status_size, has_checksum);
   return (token) {event, event + size};
 }

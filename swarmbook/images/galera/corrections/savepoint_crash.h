@@ -11,12 +11,10 @@
 #define ROLLBACK_PARAMETERS void *engine, MYSQL_THD thd, bool is_whole_transaction
 #define ROLLBACK_ARGUMENTS engine, thd, is_whole_transaction
 int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP10handlertonP3THDb");
-extern void **log_methods __asm__("binlog_hton");
 #else
 #define ROLLBACK_PARAMETERS MYSQL_THD thd, bool is_whole_transaction
 #define ROLLBACK_ARGUMENTS thd, is_whole_transaction
 int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP3THDb");
-extern void *log_methods[] __asm__("binlog_tp");
 #endif
 /* The rollback method is among the first members of the binary log's structure. */
 enum { FIRST_LOG_METHODS = 20 };
@@ -33,9 +31,9 @@ static int roll_back_log_safely(ROLLBACK_PARAMETERS)
 static inline void correct_savepoint_rollback(void)
 {
   for (size_t i = 0; i < FIRST_LOG_METHODS; i++)
-    if (log_methods[i] == roll_back_log)
+    if (binary_log[i] == roll_back_log)
     {
-      __atomic_store_n(&log_methods[i], roll_back_log_safely, __ATOMIC_RELEASE);
+      __atomic_store_n(&binary_log[i], roll_back_log_safely, __ATOMIC_RELEASE);
       return;
     }
   fputs("force_binlog: ROLLBACK TO SAVEPOINT after NEXTVAL can crash this server\n", stderr);

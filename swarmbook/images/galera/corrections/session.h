@@ -11,6 +11,7 @@
 
 extern char opt_bin_log, global_system_variables[];
 extern long wsrep_cluster_size;
+extern unsigned int sql_command_flags[];
 MYSQL_THD _current_thd(void);
 char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd), wsrep_thd_is_toi(const MYSQL_THD thd);
 void thd_kill_timeout(void *thd);
@@ -42,10 +43,12 @@ enum { ANY_TEMPORARY_TABLE = 2 };
 void *find_temporary_table(MYSQL_THD thd, const char *database, const char *name, int state)
   __asm__("_ZN3THD20find_temporary_tableEPKcS1_NS_21Temporary_table_stateE");
 #define NAME_ARGUMENT(name) (name)
+extern void **binary_log __asm__("binlog_hton");
 #else
 void *find_temporary_table(MYSQL_THD thd, const MYSQL_CONST_LEX_STRING *database, const MYSQL_CONST_LEX_STRING *name, int state)
   __asm__("_ZN3THD20find_temporary_tableERK12Lex_ident_dbRK15Lex_ident_tableNS_21Temporary_table_stateE");
 #define NAME_ARGUMENT(name) (&(MYSQL_CONST_LEX_STRING) {name, strlen(name)})
+extern void *binary_log[] __asm__("binlog_tp");
 #endif
 
 /* The supervisor and notebook 07 write these files. */
@@ -56,6 +59,8 @@ void *find_temporary_table(MYSQL_THD thd, const MYSQL_CONST_LEX_STRING *database
 #define MODE_ANSI_QUOTES (1ULL << 2)
 #define MODE_NO_BACKSLASH_ESCAPES (1ULL << 20)
 #define OPTION_TABLE_LOCK (1LL << 21)
+#define CF_CHANGES_DATA (1U << 0)
+#define CF_AUTO_COMMIT_TRANS (3U << 6)
 #define SQLCOM_CREATE_TABLE 1
 #define MAX_SEARCHED_BYTES (1 << 16)
 #define MAX_VARIABLE_MEMBERS 32
@@ -84,6 +89,17 @@ static inline int holds_table_locks(MYSQL_THD thd)
   return thd && thd_test_options(thd, OPTION_TABLE_LOCK);
 }
 
+/* The variable must be a pointer or a number of that size. */
+static inline int has_own_value(MYSQL_THD thd, void *variable)
+{
+  return memcmp(session_value(variable, thd, NULL), global_value(variable, thd, NULL), sizeof(void *)) != 0;
+}
+
+static inline void reset_value(MYSQL_THD thd, void *variable, size_t size)
+{
+  memcpy(session_value(variable, thd, NULL), global_value(variable, thd, NULL), size);
+}
+
 static inline unsigned long long sql_mode_of(MYSQL_THD thd)
 {
   return *(unsigned long long *) session_value(VARIABLE("sql_mode"), thd, NULL);
@@ -104,6 +120,12 @@ static inline const char *command_of(MYSQL_THD thd)
   for (counter = com_status_vars; counter->name; counter++)
     if ((size_t) counter->value == offset) return counter->name;
   return "";
+}
+
+/* Galera replicates such a statement as text if it has a comment for version 99997, or if wsrep_mode names its table's engine. */
+static inline int is_row_change(MYSQL_THD thd)
+{
+  return (sql_command_flags[thd_sql_command(thd)] & (CF_CHANGES_DATA | CF_AUTO_COMMIT_TRANS)) == CF_CHANGES_DATA;
 }
 
 /* Tells whether a client's query has arrived. Prepared statements and stored programs are reported only after parsing. */

@@ -5,11 +5,6 @@
 void *find_write_locked_table(MYSQL_THD thd, const char *database, const char *name, int *error)
   __asm__("_Z26find_table_for_mdl_upgradeP3THDPKcS2_Pi");
 
-static int is_write_locked(MYSQL_THD thd, table_name table)
-{
-  return find_write_locked_table(thd, table.database, table.name, &(int) {0}) != NULL;
-}
-
 static int only_switches_keys(const query *q, const statement *s)
 {
   token clause = after(q, read_table(q, s->object).name);
@@ -18,10 +13,12 @@ static int only_switches_keys(const query *q, const statement *s)
 
 static int runs_under_locks(const change *c)
 {
+  int alters = IS_COMMAND(c, "alter_table");
+  table_name table = table_of_key(c, alters);
   /* The server has already opened these tables. */
-  if (changes_rows(c) && !has_galera_comment(c->event.text)) return 1;
+  if (is_row_change(c->thd) && !has_galera_comment(c->event.text)) return 1;
   /* These report a table's error in their result, and change no definition. */
   if (IS_COMMAND(c, "flush", "analyze", "optimize", "repair")) return 1;
-  if (IS_COMMAND(c, "truncate")) return is_write_locked(c->thd, table_of_key(c, 0));
-  return IS_COMMAND(c, "alter_table") && only_switches_keys(&c->q, &c->replicated) && is_write_locked(c->thd, table_of_key(c, 1));
+  if (alters ? !only_switches_keys(&c->q, &c->replicated) : !IS_COMMAND(c, "truncate")) return 0;
+  return find_write_locked_table(c->thd, table.database, table.name, &(int) {0}) != NULL;
 }

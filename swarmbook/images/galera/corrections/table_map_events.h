@@ -6,6 +6,7 @@
   "TABLE_MAP_EVENT".
 */
 #pragma once
+#include <sys/param.h>
 #include "query_event.h"
 #include "wsrep_api.h"
 
@@ -17,15 +18,10 @@ typedef struct
   size_t bytes_read;
 } event_reader;
 
-static inline size_t smaller(size_t a, size_t b)
-{
-  return a < b ? a : b;
-}
-
 static inline size_t bytes_missing(const event_reader *reader)
 {
   size_t size = reader->bytes_read < HEADER_SIZE ? HEADER_SIZE : read_integer(reader->start + SIZE_OFFSET, 4);
-  return size - smaller(size, reader->bytes_read);
+  return size - MIN(size, reader->bytes_read);
 }
 
 /* A name consists of its length, its bytes and a zero. */
@@ -39,9 +35,9 @@ static inline int read_table_map(event_reader *reader, wsrep_buffer *part, wsrep
 {
   while (part->size)
   {
-    size_t length = smaller(part->size, bytes_missing(reader));
-    size_t kept = smaller(reader->bytes_read, sizeof reader->start);
-    memcpy(reader->start + kept, part->data, smaller(length, sizeof reader->start - kept));
+    size_t length = MIN(part->size, bytes_missing(reader));
+    size_t kept = MIN(reader->bytes_read, sizeof reader->start);
+    memcpy(reader->start + kept, part->data, MIN(length, sizeof reader->start - kept));
     reader->bytes_read += length;
     *part = (wsrep_buffer) {part->data + length, part->size - length};
     if (bytes_missing(reader)) continue;
