@@ -66,6 +66,7 @@ WAYS = {
     "procedure": lambda sql: ([f"CREATE PROCEDURE p() {sql}"], "CALL p()"),
     "dynamic": lambda sql: ([f"CREATE PROCEDURE p() EXECUTE IMMEDIATE {quoted(sql)}"], "CALL p()"),
 }
+PERIOD = "s {0} GENERATED ALWAYS AS ROW START, e {0} GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)"
 PARSED_WAYS = ["prepared", "procedure", "dynamic"]
 #: The account, the statement, a part of the safe form, and the ways in which it is refused.
 REFUSED = [
@@ -76,6 +77,12 @@ REFUSED = [
     ("app", "CREATE TABLE u (id INT) ENGINE = MERGE", "ENGINE=InnoDB", WAYS),
     ("app", "CREATE TABLE u (id INT) PARTITION BY HASH (id) (PARTITION p STORAGE ENGINE MyISAM)", "InnoDB", WAYS),
     ("app", "CREATE TABLE u LIKE mysql.help_topic", "ENGINE=InnoDB", WAYS),
+    ("root", "CREATE TABLE u LIKE mysql.help_topic", "ENGINE=InnoDB", WAYS),
+    ("app", "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW BEGIN SAVEPOINT s; ROLLBACK TO s; END", "procedure", ["direct"]),
+    ("app", "CREATE FUNCTION f() RETURNS INT BEGIN SAVEPOINT s; rollback to s; RETURN 1; END", "procedure", ["direct"]),
+    ("root", "DROP TABLE IF EXISTS mysql.columns_priv", "--system=users", WAYS),
+    ("app", "ALTER TABLE versioned PARTITION BY SYSTEM_TIME INTERVAL 1 DAY AUTO", "Omit AUTO", WAYS),
+    ("app", f"CREATE TABLE u (id INT, {PERIOD.format('BIGINT UNSIGNED')}) WITH SYSTEM VERSIONING", "TIMESTAMP(6)", WAYS),
     ("app", "CREATE TABLE u (id INT REFERENCES t (id) ON DELETE CASCADE) ENGINE = MyISAM", "ENGINE=InnoDB", WAYS),
     ("app", "CREATE OR REPLACE TABLE report (PRIMARY KEY (id)) SELECT 7 AS id FROM keyless", "DROP TABLE", WAYS),
     ("root", "CREATE OR REPLACE TABLE report ENGINE = MyISAM SELECT n FROM keyless", "DROP TABLE", WAYS),
@@ -178,6 +185,10 @@ ALLOWED = [
     "ALTER TABLE t ADD n INT AS (HOUR(d)) STORED, ADD changed TIMESTAMP NULL, MODIFY at TIMESTAMP(6) NULL",
     "DELETE FROM keyless LIMIT 1; ALTER TABLE keyless ADD id INT AUTO_INCREMENT PRIMARY KEY",
     "SET PASSWORD = ''",
+    "CREATE TABLE u (at TIMESTAMP NULL, is_active INT AS (IF(ISNULL(at), 1, NULL)) STORED)",
+    f"CREATE TABLE u (id BIGINT UNSIGNED AUTO_INCREMENT KEY, {PERIOD.format('TIMESTAMP(6)')}) WITH SYSTEM VERSIONING",
+    "ALTER TABLE versioned PARTITION BY SYSTEM_TIME INTERVAL 1 DAY PARTITIONS 3",
+    "ALTER TABLE report ENGINE = InnoDB",
 ]
 HISTORY = "INSERT INTO price (id, row_start, row_end) VALUES (1, '2026-01-01', '2038-01-19 03:14:07.999999')"
 
@@ -472,6 +483,7 @@ def test_an_existing_table_stays_writable_and_can_be_converted(cluster, engine):
     with connect(cluster) as root:
         run(root, f"CREATE TABLE mysql.old (n INT NOT NULL) ENGINE = {engine}; RENAME TABLE mysql.old TO test.old")
         run(root, "INSERT INTO old VALUES (7)")
+        assert_refused(root, "ALTER TABLE old ENGINE = InnoDB", "mariadb_convert_tables")
         script = _CONVERT_SQL.format(database=b"test".hex(), table=b"old".hex(), counter=0)
         for statement in script.split("//\n")[:-1]:
             run(root, statement)

@@ -100,3 +100,9 @@
   quote: "`DISCARD TABLESPACE`, `IMPORT TABLESPACE`, `OPTIMIZE LOCAL`"
   tests:
     - galera.galera_flush_local
+
+- page: docs/schema.md
+  quote: "`AUTO` history partitions, and system versioning by transaction ID"
+  tests:
+    - galera.MDEV-22421
+    - galera.versioning_trx_id

@@ -131,6 +131,8 @@ def test_a_table_from_a_query_is_refused_if_it_replaces_a_table_or_computes_a_co
         ("CREATE TABLE t (at TIMESTAMP, n INT AS (UNIX_TIMESTAMP(DATE(at))) STORED)", True),
         ("CREATE TABLE t (at TIMESTAMP, n INT AS (at IS NULL) STORED, s CHAR(2) AS ('at') STORED)", False),
         ("CREATE TABLE t (at TIMESTAMP, n INT AS (UNIX_TIMESTAMP(at)) STORED, v INT AS (HOUR(at)))", False),
+        ("CREATE TABLE t (at TIMESTAMP, n INT AS (IF(ISNULL(`at`), 1, NULL)) STORED)", False),
+        ("CREATE TABLE t (at TIMESTAMP, n INT AS (IF(ISNULL(at), 1, HOUR(at))) STORED)", True),
         ("CREATE TABLE t (`timestamp` TIMESTAMP, d DATE, n DATETIME AS (TIMESTAMP(d)) STORED)", False),
     ],
 )

@@ -5,7 +5,7 @@
 */
 #pragma once
 #include <stdlib.h>
-#include "text_search.h"
+#include "tokens.h"
 
 /* How the rows that ALTER TABLE writes can differ between members. */
 typedef enum

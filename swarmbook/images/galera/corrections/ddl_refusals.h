@@ -69,16 +69,23 @@ static int has_zoned_column(const change *c)
   return stores_zoned_column(&c->q, &c->replicated, &columns);
 }
 
-/* An administrator must be able to restore or import an existing table of these kinds, which turns the checks off. verify reports it. */
+/* An administrator must be able to restore or import an existing object of these kinds, which turns the checks off. verify reports it. */
 static const char *check_definition(const change *c)
 {
   table_name table = table_of_key(c, 1);
+  token object = c->replicated.object;
   int defines_table = IS_COMMAND(c, "create_table", "alter_table");
   if (c->is_administrator && thd_test_options(c->thd, OPTION_NO_FOREIGN_KEY_CHECKS)) return NULL;
   if (defines_table && has_zoned_column(c))
     return "they could compute this column in another time zone. Use DATETIME without UNIX_TIMESTAMP, or fill the column in a trigger";
   if (defines_table && cascades_into_history(c))
     return "each would give the history of a system-versioned table its own times in a cascade. Use RESTRICT";
+  /* A member adds AUTO partitions even for a statement that replicates nothing. An unsigned ROW START holds transaction IDs. */
+  if (defines_table && has_token(&c->q, object, "SYSTEM_TIME") &&
+      (has_token(&c->q, object, "AUTO") || has_phrase(&c->q, object, "UNSIGNED", "AS") || has_phrase(&c->q, object, "UNSIGNED", "GENERATED")))
+    return "each would have its own history partitions or transaction IDs. Omit AUTO, and use TIMESTAMP(6) for ROW START and ROW END";
+  if (IS_ANY(object, "FUNCTION", "TRIGGER") && is(c->replicated.verb, "CREATE") && contains(c->text, "ROLLBACK TO"))
+    return "a savepoint in a function or a trigger can leave them with other rows, or stop them. Use a procedure";
   if ((defines_table && adds_sequence_default(c)) ||
       (IS_COMMAND(c, "create_trigger") && has_entry(&table, "COLUMNS", "COLUMN_DEFAULT LIKE", "'%nextval(`%'")))
     return "a sequence in a default is not always replicated. Use AUTO_INCREMENT, or NEXTVAL in the INSERT or in a BEFORE INSERT trigger";
@@ -89,6 +96,7 @@ static const char *check_definition(const change *c)
 static const char *check_client_statement(const change *c)
 {
   token object = c->replicated.object;
+  table_name first = table_of_key(c, 0);
   int stores_mode = IS_ANY(object, "PROCEDURE", "FUNCTION", "PACKAGE", "TRIGGER", "EVENT") && !is(c->replicated.verb, "DROP");
   /* The server accepts a cache only with INCREMENT BY 0. After a ROLLBACK, only this member knows which values it has reserved. */
   if (is(object, "SEQUENCE") && has_token(&c->q, object, "INCREMENT") && !has_token(&c->q, object, "NOCACHE"))
@@ -99,6 +107,8 @@ static const char *check_client_statement(const change *c)
     return "they ignore this session's stopword table. Use innodb_ft_server_stopword_table in mariadb_settings";
   if (contains(c->text, "utf8") && differs_from_global(c->thd, VARIABLE("old_mode"), KEYWORDS))
     return "they ignore this session's old_mode when they read 'utf8'. Use SET old_mode = DEFAULT first";
+  if (IS_COMMAND(c, "drop_table") && !strcmp(first.database, "mysql") && has_entry(&first, "TABLES", "ENGINE =", "'Aria'"))
+    return "a dump cannot refill this system table on them. Omit the database mysql, and dump the accounts with --system=users";
   if (may_promote_timestamp(c))
     return "each would decide whether a TIMESTAMP column gets a default. Use SET explicit_defaults_for_timestamp = ON first";
   return check_definition(c);
@@ -109,6 +119,7 @@ static const char *find_refusal(const change *c)
 {
   const query *q = &c->q;
   const statement *s = &c->replicated;
+  const char *refusal;
   int moves_partition = is_statement(s, "ALTER", "TABLE") && has_token(q, s->object, "PARTITION") &&
                         (has_token(q, s->object, "EXCHANGE") || has_token(q, s->object, "CONVERT"));
   if (meets_invalid_key(c))
@@ -125,8 +136,7 @@ static const char *find_refusal(const change *c)
   if (IS_COMMAND(c, "create_table") && is_empty(find_outer(q, s->object, "ENGINE")) &&
       differs_from_global(c->thd, VARIABLE("default_storage_engine"), KEYWORDS))
     return "they ignore this session's default_storage_engine. Set it to InnoDB, or add ENGINE=InnoDB";
-  if (IS_COMMAND(c, "create_table", "alter_table") && creates_unreplicated_table(c))
-    return "they would not get this table's rows. Use ENGINE=InnoDB or a temporary table, or list it in mariadb_unreplicated";
+  if (IS_COMMAND(c, "create_table", "alter_table") && (refusal = check_engine(c))) return refusal;
   if (is(s->object, "EVENT") && has_member_schedule(q, s))
     return "each would compute its own schedule. Use constants and NOW()";
   if (IS_ANY(s->object, "TABLE", "VIEW") && has_token(q, s->object, "?"))

@@ -33,8 +33,7 @@ static int needs_sent_text(const change *c)
 /* Writes the statement to replicate, with the session's settings. Returns the number of those settings. */
 static int write_statement(FILE *stream, const change *c)
 {
-  query q = statement_ending_at(c->thd, c->text.end);
-  statement s = read_statement(&q, c->text.start);
+  statement s = needs_sent_text(c) ? c->as_sent : c->replicated;
   int count = 0;
   char *rest = c->text.start;
   if (builds_table(&s) || is(s.object, "VIEW"))

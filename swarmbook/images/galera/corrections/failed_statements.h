@@ -12,15 +12,12 @@
 #define OPTION_NOT_AUTOCOMMIT (1ULL << 19)
 #define OPTION_BEGIN (1ULL << 20)
 
-extern char wsrep_emulate_bin_log;
 #if MYSQL_VERSION_ID < 110000
 #define JOIN_SYMBOL "_Z17trans_register_haP3THDbP10handlertony"
 #else
 #define JOIN_SYMBOL "_Z17trans_register_haP3THDbP23transaction_participanty"
 #endif
 void join_transaction(MYSQL_THD thd, bool is_whole_transaction, void *participant, unsigned long long id) __asm__(JOIN_SYMBOL);
-/* Notes the position to which a rollback of the statement truncates the write set, unless the statement has one already. */
-void mark_statement_start(MYSQL_THD thd) __asm__("_ZN3THD27binlog_start_trans_and_stmtEv");
 
 /* This thread has replicated a fragment of a streaming transaction. logging_plugin.c clears this between statements. */
 __thread int has_streamed;

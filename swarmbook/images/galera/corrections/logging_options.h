@@ -7,6 +7,7 @@
     statements, but their rows are still logged and replicated.
   - With binlog_alter_two_phase, the writer logs the end of an ALTER TABLE outside the cluster's GTID domain, so a replay would skip it.
   - With binlog_row_image = MINIMAL, a standby can take the change of a sequence for a new definition, and stop.
+  - With binlog_format = STATEMENT, each member would compute values such as UUID() by itself.
   - With wsrep_OSU_method = RSU, any account could change the schema of one member alone.
   - The binary log lacks div_precision_increment. A generated column even takes it from the session that has first opened its table.
 */
@@ -34,7 +35,7 @@ static bool keep_one_phase(void *variable, MYSQL_THD thd, enum enum_var_type sco
   return false;
 }
 
-static bool keep_row_image(void *variable, MYSQL_THD thd, enum enum_var_type scope)
+static bool keep_global_value(void *variable, MYSQL_THD thd, enum enum_var_type scope)
 {
   reset_value(thd, variable, sizeof(unsigned long));
   return false;
@@ -60,10 +61,8 @@ static bool keep_precision(void *variable, MYSQL_THD thd, enum enum_var_type sco
 static void set_logging(MYSQL_THD thd, int is_forced)
 {
   char *logs = session_value(VARIABLE("sql_log_bin"), thd, NULL);
-  /* This variable is one bit of the session's options, so its address is that of all the options. */
-  unsigned long long *options = session_value(VARIABLE("sql_log_off"), thd, NULL);
   *logs |= is_forced;
-  *options = *logs ? *options | OPTION_BIN_LOG : *options & ~OPTION_BIN_LOG;
+  OPTIONS_OF(thd) = *logs ? OPTIONS_OF(thd) | OPTION_BIN_LOG : OPTIONS_OF(thd) & ~OPTION_BIN_LOG;
 }
 
 static void keep_logging(MYSQL_THD thd)

@@ -24,7 +24,8 @@ static int init(void *plugin)
 {
   if (!set_callback(VARIABLE("unique_checks"), keep_unique_checks)) return 1;
   if (!set_callback(VARIABLE("binlog_alter_two_phase"), keep_one_phase)) return 1;
-  if (!set_callback(VARIABLE("binlog_row_image"), keep_row_image)) return 1;
+  if (!set_callback(VARIABLE("binlog_row_image"), keep_global_value)) return 1;
+  if (!set_callback(VARIABLE("binlog_format"), keep_global_value)) return 1;
   if (!set_callback(VARIABLE("wsrep_OSU_method"), keep_total_order)) return 1;
   if (!set_callback(VARIABLE("div_precision_increment"), keep_precision)) return 1;
   if (!set_callback(VARIABLE("sql_log_bin"), keep_statement_logging)) return 1;
@@ -68,6 +69,8 @@ static void on_general_event(MYSQL_THD thd, const struct mysql_event_general *ev
   if (begins || ends) keep_total_order(VARIABLE("wsrep_OSU_method"), thd, SHOW_OPT_SESSION);
   if (begins || ends) note_parser_settings(thd, event);
   if (begins) check_parsed_statement(thd, event);
+  /* Without binary logs, SAVEPOINT ignores the write set until the session has a log cache, which this call creates. */
+  if (begins && wsrep_emulate_bin_log && wsrep_thd_transaction_id(thd) == NO_TRANSACTION) mark_statement_start(thd);
   /* A replication thread reports a statement only after it has run. */
   if (begins && thd_is_slave(thd)) reset_replica_settings(thd);
   if (ends && event->general_error_code && has_streamed) wsrep_thd_self_abort(thd);

@@ -2,7 +2,8 @@
   Keeps ROLLBACK TO SAVEPOINT from crashing a server with binary logs.
 
   If the transaction wrote nothing before the savepoint, the server rolls back its binary log as a whole. That first commits the
-  pending changes of sequences, without Galera's certification, and crashes. This file discards those changes, as ROLLBACK does.
+  pending changes of sequences, without Galera's certification, and crashes. After the use of a temporary table, it also commits
+  the undone rows to the log in that way. This file discards both.
 */
 #pragma once
 #include "session.h"
@@ -16,6 +17,7 @@ int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP10handlerton
 #define ROLLBACK_ARGUMENTS thd, is_whole_transaction
 int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP3THDb");
 #endif
+#define OPTION_BINLOG_THIS_TRX (1ULL << 23)
 /* The rollback method is among the first members of the binary log's structure. */
 enum { FIRST_LOG_METHODS = 20 };
 
@@ -23,7 +25,11 @@ void discard_statement_cache(MYSQL_THD thd) __asm__("_Z30wsrep_thd_binlog_stmt_r
 
 static int roll_back_log_safely(ROLLBACK_PARAMETERS)
 {
-  if (wsrep_on(thd) && !strcmp(command_of(thd), "rollback_to_savepoint")) discard_statement_cache(thd);
+  if (!wsrep_on(thd) || strcmp(command_of(thd), "rollback_to_savepoint")) return roll_back_log(ROLLBACK_ARGUMENTS);
+  discard_statement_cache(thd);
+  OPTIONS_OF(thd) &= ~OPTION_BINLOG_THIS_TRX;
+  /* The server has chosen STATEMENT until this statement ends. That format would keep the rows too. */
+  reset_value(thd, VARIABLE("binlog_format"), sizeof(unsigned long));
   return roll_back_log(ROLLBACK_ARGUMENTS);
 }
 
@@ -36,5 +42,5 @@ static inline void correct_savepoint_rollback(void)
       __atomic_store_n(&binary_log[i], roll_back_log_safely, __ATOMIC_RELEASE);
       return;
     }
-  fputs("force_binlog: ROLLBACK TO SAVEPOINT after NEXTVAL can crash this server\n", stderr);
+  fputs("force_binlog: ROLLBACK TO SAVEPOINT can crash this server\n", stderr);
 }

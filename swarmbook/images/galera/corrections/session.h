@@ -9,13 +9,15 @@
 #include <mysqld_error.h>
 #include "ddl_analysis.h"
 
-extern char opt_bin_log, global_system_variables[];
+extern char opt_bin_log, wsrep_emulate_bin_log, global_system_variables[];
 extern long wsrep_cluster_size;
 extern unsigned int sql_command_flags[];
 MYSQL_THD _current_thd(void);
 char wsrep_on(const MYSQL_THD thd), wsrep_thd_is_local(const MYSQL_THD thd), wsrep_thd_is_applying(const MYSQL_THD thd), wsrep_thd_is_toi(const MYSQL_THD thd);
 void thd_kill_timeout(void *thd);
 bool thd_is_slave(const MYSQL_THD thd);
+/* Notes the position to which a rollback of the statement truncates the write set, unless the statement has one already. */
+void mark_statement_start(MYSQL_THD thd) __asm__("_ZN3THD27binlog_start_trans_and_stmtEv");
 /* A plugin would reach this function through a service, whose library is not installed. */
 void report_error(unsigned int code, const char *format, unsigned long flags, ...) __asm__("my_printf_error");
 MYSQL_LEX_STRING *thd_query_string(MYSQL_THD thd);
@@ -67,6 +69,8 @@ extern void *binary_log[] __asm__("binlog_tp");
 
 /* The server can change its list of variables during a search, so each caller searches only once. NULL if there is no such variable. */
 #define VARIABLE(name) ({ static void *_Atomic found; if (!found) found = find_variable(name, strlen(name)); found; })
+/* This variable is one bit of the session's options, so its address is that of all the options. */
+#define OPTIONS_OF(thd) (*(unsigned long long *) session_value(VARIABLE("sql_log_off"), thd, NULL))
 
 /* The client gets a statement's first error. In the provider, the server replaces any other code, and the message with it. */
 static inline void report_refusal(const char *reason)

@@ -3,10 +3,9 @@
   An applier has the server's limits, and would not reach them at the same point as the other members.
 */
 #pragma once
-#include <limits.h>
 #include "ddl_change.h"
 
-#define NO_LIMIT LLONG_MAX
+#define NO_LIMIT INT64_MAX
 
 static __thread struct lifted_limit { unsigned long long *address, own; } memory_limit, space_limit;
 static __thread void (**timer_callback)(void *thd);

@@ -1,20 +1,23 @@
-/* Refuses a new table whose rows Galera would not replicate, if query_plugin.c could not give it InnoDB instead. */
+/* Refuses the changes that would lose rows of a table whose engine Galera does not replicate. */
 #pragma once
 #include "ddl_change.h"
 #include "query_rewrite.h"
 
-static int copies_another_engine(const change *c)
-{
-  table_name source = table_of_key(c, 2);
-  /* The conversion to InnoDB begins with such a copy. */
-  if (c->is_administrator || !is(c->replicated.verb, "CREATE") || c->key_count < 3) return 0;
-  return has_token(&c->q, c->replicated.object, "LIKE") && has_entry(&source, "TABLES", "ENGINE <>", "'InnoDB'");
-}
+/* swarmbook/phases/galera/tables.py gives this suffix to the empty copy with which a conversion to InnoDB begins. */
+#define CONVERTED_SUFFIX "__swarmbook`"
 
-static int creates_unreplicated_table(const change *c)
+/* Returns the reason for refusing CREATE TABLE or ALTER TABLE, or NULL. query_plugin.c has already replaced the engine where it could. */
+static const char *check_engine(const change *c)
 {
-  table_name table = table_of_key(c, 1);
-  if (is_replication_thread(c->thd) || defers_refusals() || may_keep_engine(getenv("GALERA_UNREPLICATED"), &table)) return 0;
-  if (!visit_options(&c->q, &c->replicated, is_another_engine) && !copies_another_engine(c)) return 0;
-  return ask("SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'ACTIVE'").rows != 0;
+  int creates = IS_COMMAND(c, "create_table");
+  table_name table = table_of_key(c, 1), source = table_of_key(c, creates ? 2 : 1);
+  int copies = creates && c->key_count > 2 && has_token(&c->q, c->replicated.object, "LIKE");
+  int names_another = visit_options(&c->q, &c->replicated, is_another_engine);
+  int converts = !creates && !names_another && has_token(&c->q, c->replicated.object, "ENGINE") && contains(c->text, "INNO");
+  if (is_replication_thread(c->thd) || defers_refusals() || (c->is_administrator && contains(c->sent, CONVERTED_SUFFIX))) return NULL;
+  if (may_keep_engine(converts ? NULL : getenv("GALERA_UNREPLICATED"), &table)) return NULL;
+  if (!names_another && !((copies || converts) && has_entry(&source, "TABLES", "ENGINE <>", "'InnoDB'"))) return NULL;
+  if (!ask("SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'ACTIVE'").rows) return NULL;
+  if (converts) return "each would keep its own rows of this table, and a later commit could be lost. Use mariadb_convert_tables";
+  return "they would not get this table's rows. Use ENGINE=InnoDB or a temporary table, or list it in mariadb_unreplicated";
 }

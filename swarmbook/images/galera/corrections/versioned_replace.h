@@ -6,12 +6,10 @@
   this file adds that flag to InnoDB's answer.
 */
 #pragma once
-#include <stdint.h>
 #include <sys/mman.h>
-#include "session.h"
+#include "local_ddl.h"
 
 #define HA_DUPLICATE_KEY_NOT_IN_ORDER (1ULL << 36)
-enum { DB_TYPE_INNODB = 12, METHOD_TABLE_HEADER = 2 };
 
 typedef struct handler handler;
 typedef unsigned long long (*flags_method)(const handler *);
@@ -48,9 +46,9 @@ static inline void correct_versioned_replace(void)
   flags_method *method;
   void *page;
   init_alloc_root(0, memory, 4096, 0, 0);
-  method = get_new_handler(NULL, memory, ha_resolve_by_legacy_type(NULL, DB_TYPE_INNODB))->methods;
+  method = get_new_handler(NULL, memory, ha_resolve_by_legacy_type(NULL, INNODB_ENGINE))->methods;
   free_root(memory, 0);
-  for (size_t i = METHOD_TABLE_HEADER; aria_methods[i] != aria_table_flags; i++) method++;
+  for (size_t i = FIRST_METHOD; aria_methods[i] != aria_table_flags; i++) method++;
   page = (void *) ((uintptr_t) method & ~(page_size - 1));
   if (mprotect(page, page_size, PROT_READ | PROT_WRITE))
   {

@@ -46,6 +46,7 @@ static inline int reads_zoned_name(const query *q, const zoned_table *table, tok
       depth += 1 + is(*t, "(");
       is_zoned = is_zoned || !is(after(q, *t), ")") || !is_zoned_name(table, unquoted(*t));
     }
+    else if (is(*t, "ISNULL") && is(following, "(") && is(after(q, after(q, following)), ")")) *t = after(q, after(q, following));
     else if (is_name(*t) && *t->start != '\'' && !IS_ANY(following, "(", "IS")) is_zoned = is_zoned || is_zoned_name(table, unquoted(*t));
   }
   return is_zoned;
