@@ -610,7 +610,7 @@ cached-sequence:
 refused-program:
   title: A stored program contains a statement that the members refuse
   codes: [refused-program]
-  means: The statement could change one member alone. After an upgrade, it is still allowed until no stored program contains such a statement.
+  means: The statement could change one member alone. After an upgrade, three kinds of statement stay allowed until no stored program contains one.
   fix: |
     Change each program that `verify` names to the safe form that `docs/schema.md` gives, and then run `swarmbook run PARAMS`.
     The check searches the program's text, so also remove such statements from its comments.

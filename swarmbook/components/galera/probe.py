@@ -141,6 +141,7 @@ class Galera:
         deferral: Why the members must not get the refusals that an earlier release lacked; empty if they can.
         refused_grants: Describes the accounts and programs whose GRANT statements the upgrade stops.
         mixed_writes: Names the tables that the upgrade stops a transaction from writing together with InnoDB.
+        stopped_programs: Names the stored programs with a statement whose refusal the upgrade cannot defer.
     """
 
     members: Mapping[str, Member]
@@ -156,6 +157,7 @@ class Galera:
     deferral: str = ""
     refused_grants: str = ""
     mixed_writes: str = ""
+    stopped_programs: str = ""
 
     @property
     def about_to_restart(self) -> list[str]:

@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from swarmbook.agent.system_databases import holds_data_sql
@@ -21,10 +21,26 @@ _UNLISTED_TABLE = r"\b(CREATE\s+(OR\s+REPLACE\s+)?|ALTER\s+((ONLINE|IGNORE)\s+)*
 _OTHER_ENGINE = r"[^;]*\bENGINE\W+(MyISAM|M?Aria|MEMORY|HEAP|CSV|MERGE|MRG_MyISAM|ARCHIVE|BLACKHOLE)\b"
 #: The name of the copied table follows.
 _COPY_OF = r"[^;\s]+[\s(]+LIKE\s+(\S+\.)?`?\Q"
-_PROGRAMS = f"""(SELECT CONCAT(LOWER(kind), ' ', db, '.', name) program, CONCAT(body, CHAR(0 USING utf8mb3), db) body FROM (
-    SELECT ROUTINE_TYPE kind, ROUTINE_SCHEMA db, ROUTINE_NAME name, ROUTINE_DEFINITION body FROM information_schema.ROUTINES
-    UNION ALL SELECT 'EVENT', EVENT_SCHEMA, EVENT_NAME, EVENT_DEFINITION FROM information_schema.EVENTS
-    UNION ALL SELECT 'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_STATEMENT FROM information_schema.TRIGGERS
+_TABLE_DDL = r"\b(CREATE\s+(OR\s+REPLACE\s+)?|ALTER\s+)TABLE\b"
+_SELECTED_TABLE = r"\bCREATE\s+TABLE\b(?=[^;]*\bSELECT\b)"
+#: An upgrade cannot leave these refusals off. The refusals that depend on a table's rows or columns have no pattern.
+_ALWAYS_REFUSED = (
+    r"\bOPTIMIZE\s+(LOCAL|NO_WRITE_TO_BINLOG)\s+TABLES?\b",
+    rf"{_TABLE_DDL}[^;]*\b(DISCARD|IMPORT)\s+TABLESPACE\b",
+    r"\b(CREATE\s+(OR\s+REPLACE\s+)?|ALTER\s+)SEQUENCE\b(?![^;]*\bNOCACHE\b)[^;]*\bINCREMENT\b",
+    rf"{_TABLE_DDL}[^;]*\bDEFAULT[\s(]+(NEXTVAL\s*\(|NEXT\s+VALUE\s+FOR\b)",
+    rf"{_TABLE_DDL}(?=[^;]*\b(WITH|ADD)\s+SYSTEM\s+VERSIONING\b)[^;]*\bON\s+(DELETE|UPDATE)\s+(CASCADE|SET\s+NULL)\b",
+    rf"{_TABLE_DDL}[^;]*\b(BY\s+SYSTEM_TIME\b[^;]*\bAUTO|UNSIGNED\s+(GENERATED\s+ALWAYS\s+)?AS\s+ROW)\b",
+    rf"{_SELECTED_TABLE}[^;]*\)\s*(STORED|PERSISTENT|VIRTUAL)\b(?=[^;]*\bSELECT\b)",
+)
+#: The server's own value follows, which a session may assign.
+_OWN_PRECISION = r"\bSET\b(?!\W+GLOBAL\b)[^;]*\bdiv_precision_increment\s*:?=\s*+(?=\d)(?!"
+#: SHOW CREATE TABLE omits options in these modes. Modes such as ORACLE include NO_TABLE_OPTIONS.
+_MODES_THAT_OMIT_OPTIONS = "NO_(KEY|TABLE|FIELD)_OPTIONS|MYSQL(323|40)|ANSI(,|$)"
+_PROGRAMS = f"""(SELECT CONCAT(LOWER(kind), ' ', db, '.', name) program, CONCAT(body, CHAR(0 USING utf8mb3), db) body, mode FROM (
+    SELECT ROUTINE_TYPE kind, ROUTINE_SCHEMA db, ROUTINE_NAME name, ROUTINE_DEFINITION body, SQL_MODE mode FROM information_schema.ROUTINES
+    UNION ALL SELECT 'EVENT', EVENT_SCHEMA, EVENT_NAME, EVENT_DEFINITION, SQL_MODE FROM information_schema.EVENTS
+    UNION ALL SELECT 'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_STATEMENT, SQL_MODE FROM information_schema.TRIGGERS
   ) kinds WHERE {holds_data_sql("db")}) programs"""  # noqa: S608 - constants
 _PROGRAMS_QUERY = f"""SET @prefers_innodb = NOT EXISTS
   (SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = 'prefer_innodb' AND PLUGIN_STATUS = 'DISABLED');
@@ -33,6 +49,12 @@ SELECT JSON_ARRAY(program) FROM {_PROGRAMS}
 UNION SELECT JSON_ARRAY(program) FROM {_PROGRAMS} JOIN information_schema.TABLES
   WHERE @prefers_innodb AND {holds_data_sql("TABLE_SCHEMA")} AND ENGINE <> 'InnoDB' AND body RLIKE _utf8mb3 x'{{copy}}'
     AND body RLIKE CONCAT(_utf8mb3 x'{{copy}}', TABLE_NAME, _utf8mb3 x'{{end}}')
+ORDER BY 1"""  # noqa: S608 - constants
+_STOPPED_PROGRAMS_QUERY = f"""SELECT JSON_ARRAY(program) FROM {_PROGRAMS}
+  WHERE body RLIKE _utf8mb3 x'{{always}}'
+    OR body RLIKE CONCAT(_utf8mb3 x'{{precision}}', @@GLOBAL.div_precision_increment, '(?![0-9]))')
+    OR mode RLIKE '{_MODES_THAT_OMIT_OPTIONS}' AND body RLIKE _utf8mb3 x'{{selected}}'
+    OR program RLIKE '^(function|trigger) ' AND body RLIKE '(?i)ROLLBACK TO'
 ORDER BY 1"""  # noqa: S608 - constants
 
 # The server describes the period of a system-versioned table as generated columns too.
@@ -79,7 +101,7 @@ def _table_pattern(table: str) -> str:
 
 
 def refused_programs_probe(service: str, unreplicated: Iterable[str]) -> Probe[tuple[str, ...] | None]:
-    """Build a probe for the stored programs that contain a refused statement. It returns None if the member is down."""
+    """Build a probe for the stored programs for which an upgrade defers a refusal. It returns None if the member is down."""
     unlisted_table = _UNLISTED_TABLE.format(listed="|".join(map(_table_pattern, unreplicated)) or "(?!)")
     patterns = {
         "always": f"(?i){_REPLACED_TABLE}|{_SYSTEM_TABLE_WRITE}",
@@ -87,7 +109,21 @@ def refused_programs_probe(service: str, unreplicated: Iterable[str]) -> Probe[t
         "copy": f"(?i){unlisted_table}{_COPY_OF}",
         "end": r"\E(?![\w$])",
     }
-    query = _PROGRAMS_QUERY.format_map({name: pattern.encode().hex() for name, pattern in patterns.items()})
+    return _programs_probe(service, _PROGRAMS_QUERY, patterns)
+
+
+def stopped_programs_probe(service: str) -> Probe[tuple[str, ...] | None]:
+    """Build a probe for the stored programs whose refusal cannot be deferred. It returns None if the member is down."""
+    patterns = {
+        "always": f"(?i){'|'.join(_ALWAYS_REFUSED)}",
+        "precision": f"(?i){_OWN_PRECISION}",
+        "selected": f"(?i){_SELECTED_TABLE}",
+    }
+    return _programs_probe(service, _STOPPED_PROGRAMS_QUERY, patterns)
+
+
+def _programs_probe(service: str, template: str, patterns: Mapping[str, str]) -> Probe[tuple[str, ...] | None]:
+    query = template.format_map({name: pattern.encode().hex() for name, pattern in patterns.items()})
     return query_probe(service, query, lambda name: line(str(name)))
 
 
@@ -142,8 +178,9 @@ def check_none(title: str, names: Sequence[str] | None, code: Code) -> Check:
     )
 
 
-def check_programs(programs: Sequence[str] | None) -> Check:
-    """Check that no stored program contains a refused statement."""
+def check_programs(*answers: Sequence[str] | None) -> Check:
+    """Check that no stored program contains a refused statement, given the answers of the probes for programs."""
+    programs = None if None in answers else sorted({name for answer in answers for name in answer or ()})
     return check_none("stored programs with a refused statement", programs, Code.REFUSED_PROGRAM)
 
 

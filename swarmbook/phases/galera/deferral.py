@@ -7,7 +7,7 @@ from swarmbook.book.book import Book
 from swarmbook.components.galera.members import service_name
 from swarmbook.components.galera.probe import Member
 from swarmbook.components.galera.refused_grants import refused_grantors_probe
-from swarmbook.components.galera.refused_objects import format_objects, refused_programs_probe
+from swarmbook.components.galera.refused_objects import format_objects, refused_programs_probe, stopped_programs_probe
 from swarmbook.components.galera.settings import allows_only_innodb
 from swarmbook.components.galera.stack import REFUSALS_LABEL, refusal_mode
 from swarmbook.docker.types import Service
@@ -53,6 +53,18 @@ def find_refused_grants(book: Book, services: Collection[Service], members: Mapp
         if names
         else ""
     )
+
+
+def find_stopped_programs(book: Book, services: Collection[Service], members: Mapping[str, Member]) -> str:
+    """Name the stored programs with a statement whose refusal cannot be deferred, or return an empty string."""
+    params = book.params
+    node = _synced_node(members)
+    if not (node and params.mariadb_corrections and _adds_refusals(params, services)):
+        return ""
+    names = book.fleet[node].ask(stopped_programs_probe(service_name(params, node)), quiet=True)
+    if names is None:
+        return "more statements will be refused, and the stored programs could not be checked"
+    return f"a refused statement is in {format_objects(names)}" if names else ""
 
 
 def find_mixed_writes(book: Book, services: Collection[Service], members: Mapping[str, Member]) -> str:

@@ -111,7 +111,8 @@ def plan_galera(desired: GaleraStack, observed: Galera) -> list[Change]:
         if is_starting or name in observed.about_to_restart:
             changes.append(Change(name, Action.AWAIT_MEMBER))
         if is_outdated:
-            refusals = "; ".join(filter(None, [observed.deferral, observed.refused_grants, observed.mixed_writes]))
+            notes = [observed.deferral, observed.refused_grants, observed.mixed_writes, observed.stopped_programs]
+            refusals = "; ".join(filter(None, notes))
             changes.append(Change(name, Action.UPDATE_MEMBER, because=refusals))
     old = stack.replaced_secrets(observed.secrets, desired.secrets, retired_secrets(params.mariadb_cluster_name))
     # Keep the old secrets if a node is excluded from this run, because its service may still use them.

@@ -35,7 +35,12 @@ from swarmbook.model.phases import PhaseId
 from swarmbook.model.transcript import folded
 from swarmbook.params import Params
 from swarmbook.phases.galera.apply import MemberOperations
-from swarmbook.phases.galera.deferral import find_deferral, find_mixed_writes, find_refused_grants
+from swarmbook.phases.galera.deferral import (
+    find_deferral,
+    find_mixed_writes,
+    find_refused_grants,
+    find_stopped_programs,
+)
 from swarmbook.phases.galera.interim_certificates import load_interim_certificates
 from swarmbook.phases.galera.plan import consul_token_name, plan_galera, retired_secrets
 from swarmbook.phases.galera.states import show_state_timeline
@@ -109,6 +114,7 @@ class BootstrapGalera(Step[Galera, GaleraStack]):
             deferral=find_deferral(book, services.values(), members),
             refused_grants=find_refused_grants(book, services.values(), members),
             mixed_writes=find_mixed_writes(book, services.values(), members),
+            stopped_programs=find_stopped_programs(book, services.values(), members),
         )
 
     def want(self, book: Book, seen: Galera) -> GaleraStack:

@@ -26,6 +26,7 @@ from swarmbook.components.galera.refused_objects import (
     check_programs,
     check_time_columns,
     refused_programs_probe,
+    stopped_programs_probe,
     time_columns_probe,
 )
 from swarmbook.components.galera.replication_source import replication_source_probe
@@ -212,9 +213,8 @@ def _refused_object_checks(book: Book, node: str, *, has_corrections: bool) -> l
     service = service_name(book.params, node)
     checks = [check_time_columns(host.ask(time_columns_probe(service), quiet=True))]
     if has_corrections:
-        checks.append(
-            check_programs(host.ask(refused_programs_probe(service, book.params.mariadb_unreplicated), quiet=True))
-        )
+        deferrable = host.ask(refused_programs_probe(service, book.params.mariadb_unreplicated), quiet=True)
+        checks.append(check_programs(deferrable, host.ask(stopped_programs_probe(service), quiet=True)))
         checks.append(check_grantors(host.ask(refused_grantors_probe(service), quiet=True)))
     return checks
 

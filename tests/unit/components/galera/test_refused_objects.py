@@ -15,7 +15,12 @@ from swarmbook.docker.types import Service
 from swarmbook.model.checks import equal
 from swarmbook.params import Params
 from swarmbook.phases.galera import tables
-from swarmbook.phases.galera.deferral import find_deferral, find_mixed_writes, find_refused_grants
+from swarmbook.phases.galera.deferral import (
+    find_deferral,
+    find_mixed_writes,
+    find_refused_grants,
+    find_stopped_programs,
+)
 from swarmbook.phases.galera.tables import Table
 from swarmbook.phases.galera.verify import _table_with_next_commands
 from swarmbook.runner.run import _stops_run
@@ -42,6 +47,29 @@ PROGRAMS = {
 REFUSED_PROGRAMS = [
     *(f"app.{name}" for name in ("alters", "inserts", "memory", "other_case", "other_database", "other_name")),
     *("app.replaces", "app.revokes", "app.rotates", "other.same_name"),
+]
+STOPPED_BODIES = [
+    "OPTIMIZE NO_WRITE_TO_BINLOG TABLE logs",
+    "ALTER TABLE logs DISCARD TABLESPACE",
+    "CREATE SEQUENCE s INCREMENT BY 0",
+    "CREATE TABLE u (id INT DEFAULT (NEXT VALUE FOR app.logs))",
+    "CREATE TABLE u (id INT REFERENCES logs (n) ON DELETE SET NULL) WITH SYSTEM VERSIONING",
+    "ALTER TABLE logs PARTITION BY SYSTEM_TIME INTERVAL 1 DAY AUTO",
+    "ALTER TABLE logs ADD s BIGINT UNSIGNED AS ROW START",
+    "CREATE TABLE u (n INT, m INT AS (n + 1) STORED) SELECT 1 AS n",
+    "SET SESSION div_precision_increment = 40",
+]
+PERMITTED_BODIES = [
+    "OPTIMIZE TABLE logs",
+    "BEGIN SAVEPOINT s; ROLLBACK TO s; END",
+    "CREATE SEQUENCE s INCREMENT BY 2 NOCACHE",
+    "CREATE TEMPORARY SEQUENCE s INCREMENT BY 2",
+    "CREATE TABLE u (id INT REFERENCES logs (n) ON DELETE CASCADE)",
+    "CREATE TABLE u (id INT AUTO_INCREMENT KEY) WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME LIMIT 9",
+    "CREATE TABLE u AS (SELECT COUNT(*) stored FROM logs)",
+    "BEGIN CREATE TABLE u (n INT, m INT AS (n + 1) STORED); SELECT 1; END",
+    "SET div_precision_increment = 4",
+    "SET div_precision_increment = DEFAULT",
 ]
 OTHER_OBJECTS = """CREATE TABLE log (n INT) ENGINE = Aria; CREATE TABLE logs (n INT PRIMARY KEY); CREATE DATABASE other;
 CREATE PROCEDURE other.same_name() CREATE TABLE cache (n INT) ENGINE = MEMORY"""
@@ -98,6 +126,53 @@ def test_only_the_programs_with_a_refused_statement_are_named(probes):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("sql_mode", "body", "is_named"),
+    [
+        *(("", body, True) for body in STOPPED_BODIES),
+        *(("", body, False) for body in PERMITTED_BODIES),
+        ("ANSI", "CREATE TABLE u SELECT 1 AS n", True),
+        ("ANSI_QUOTES", "CREATE TABLE u SELECT 1 AS n", False),
+    ],
+)
+def test_a_program_whose_refusal_cannot_be_deferred_is_named_but_defers_nothing(
+    server, probes, sql_mode, body, is_named
+):
+    with server.session() as session:
+        session.rows(f"SET sql_mode = '{sql_mode}'")
+        session.rows(f"CREATE OR REPLACE PROCEDURE app.tried() {body}")
+        stopped = probes.stopped_programs_probe("galera_sw1")
+        deferring = probes.refused_programs_probe("galera_sw1", [])
+        session.rows("DROP PROCEDURE app.tried")
+    assert stopped == (("procedure app.tried",) if is_named else ())
+    assert "procedure app.tried" not in deferring
+    assert ("procedure app.tried" in check_programs(deferring, stopped).seen) == is_named
+
+
+@pytest.mark.parametrize(
+    ("labels", "names", "note"),
+    [
+        ({}, ("event app.e",), "a refused statement is in event app.e"),
+        ({}, (), ""),
+        ({}, None, "more statements will be refused, and the stored programs could not be checked"),
+        ({REFUSALS_LABEL: "corrections"}, ("event app.e",), ""),
+    ],
+)
+def test_an_upgrade_names_the_programs_that_it_stops(labels, names, note):
+    book = Mock(params=Params(), fleet={"sw1": Mock(ask=Mock(return_value=names))})
+    assert find_stopped_programs(book, [Service("id", "galera_sw1", labels, "")], {"sw1": Mock(synced=True)}) == note
+
+
+@pytest.mark.slow
+def test_a_function_that_rolls_back_to_a_savepoint_is_named(server, probes):
+    with server.session() as session:
+        session.rows("CREATE FUNCTION app.undoes() RETURNS INT NO SQL BEGIN SAVEPOINT s; rollback to s; RETURN 1; END")
+        stopped = probes.stopped_programs_probe("galera_sw1")
+        session.rows("DROP FUNCTION app.undoes")
+    assert stopped == ("function app.undoes",)
+
+
+@pytest.mark.slow
 def test_the_accounts_and_programs_whose_grant_is_refused_are_named(server, probes):
     assert refused_grants.refused_grantors_probe("galera_sw1") == ()
     server.client(f"USE app; {ACCOUNTS}")
@@ -150,7 +225,7 @@ def test_a_run_continues_after_verify_has_named_existing_objects():
 
 
 def test_a_missing_answer_fails_the_checks():
-    assert not check_programs(None).ok and not check_time_columns(None).ok
+    assert not check_programs((), None).ok and not check_time_columns(None).ok
     assert check_programs(()).ok and check_time_columns(()).ok
 
 
