@@ -106,3 +106,10 @@
   tests:
     - galera.MDEV-22421
     - galera.versioning_trx_id
+
+- page: docs/schema.md
+  quote: "`ROLLBACK TO` in a function or trigger"
+  tests:
+    - galera.ev51914
+    - galera.lp1438990
+    - galera.mysql-wsrep#110
