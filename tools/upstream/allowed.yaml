@@ -111,5 +111,3 @@
   quote: "`ROLLBACK TO` in a function or trigger"
   tests:
     - galera.ev51914
-    - galera.lp1438990
-    - galera.mysql-wsrep#110
