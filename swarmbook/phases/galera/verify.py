@@ -26,6 +26,7 @@ from swarmbook.components.galera.refused_objects import (
     check_programs,
     check_time_columns,
     refused_programs_probe,
+    stopped_programs_probe,
     time_columns_probe,
 )
 from swarmbook.components.galera.replication_source import replication_source_probe
@@ -211,7 +212,8 @@ def _object_checks(book: Book, node: str, *, writers: int, has_corrections: bool
     definers = unsafe_definers_probe(service)
     programs = refused_programs_probe(service, params.mariadb_unreplicated)
     grantors = refused_grantors_probe(service)
-    refusals = [programs, grantors] if has_corrections else []
+    stopped_programs = stopped_programs_probe(service)
+    refusals = [programs, stopped_programs, grantors] if has_corrections else []
     answers = book.fleet[node].ask(queries_probe(service, [tables, sequences, time_columns, definers, *refusals]))
     checks = [
         check_replicated(answers.to(tables), params.mariadb_unreplicated, one_writer=writers <= 1),
@@ -219,7 +221,10 @@ def _object_checks(book: Book, node: str, *, writers: int, has_corrections: bool
         check_time_columns(answers.to(time_columns)),
     ]
     if has_corrections:
-        checks += [check_programs(answers.to(programs)), check_grantors(answers.to(grantors))]
+        checks += [
+            check_programs(answers.to(programs), answers.to(stopped_programs)),
+            check_grantors(answers.to(grantors)),
+        ]
     has_read_only_member = writers < min(len(params.members()), 2)
     return checks + definer_checks(answers.to(definers), has_read_only_member=has_read_only_member)
 

@@ -2,7 +2,8 @@
   Keeps ROLLBACK TO SAVEPOINT from crashing a server with binary logs.
 
   If the transaction wrote nothing before the savepoint, the server rolls back its binary log as a whole. That first commits the
-  pending changes of sequences, without Galera's certification, and crashes. This file discards those changes, as ROLLBACK does.
+  pending changes of sequences, without Galera's certification, and crashes. After the use of a temporary table, it also commits
+  the undone rows to the log in that way. This file discards both.
 */
 #pragma once
 #include "session.h"
@@ -11,13 +12,12 @@
 #define ROLLBACK_PARAMETERS void *engine, MYSQL_THD thd, bool is_whole_transaction
 #define ROLLBACK_ARGUMENTS engine, thd, is_whole_transaction
 int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP10handlertonP3THDb");
-extern void **log_methods __asm__("binlog_hton");
 #else
 #define ROLLBACK_PARAMETERS MYSQL_THD thd, bool is_whole_transaction
 #define ROLLBACK_ARGUMENTS thd, is_whole_transaction
 int roll_back_log(ROLLBACK_PARAMETERS) __asm__("_Z15binlog_rollbackP3THDb");
-extern void *log_methods[] __asm__("binlog_tp");
 #endif
+#define OPTION_BINLOG_THIS_TRX (1ULL << 23)
 /* The rollback method is among the first members of the binary log's structure. */
 enum { FIRST_LOG_METHODS = 20 };
 
@@ -25,7 +25,11 @@ void discard_statement_cache(MYSQL_THD thd) __asm__("_Z30wsrep_thd_binlog_stmt_r
 
 static int roll_back_log_safely(ROLLBACK_PARAMETERS)
 {
-  if (wsrep_on(thd) && !strcmp(command_of(thd), "rollback_to_savepoint")) discard_statement_cache(thd);
+  if (!wsrep_on(thd) || strcmp(command_of(thd), "rollback_to_savepoint")) return roll_back_log(ROLLBACK_ARGUMENTS);
+  discard_statement_cache(thd);
+  OPTIONS_OF(thd) &= ~OPTION_BINLOG_THIS_TRX;
+  /* The server has chosen STATEMENT until this statement ends. That format would keep the rows too. */
+  reset_value(thd, VARIABLE("binlog_format"), sizeof(unsigned long));
   return roll_back_log(ROLLBACK_ARGUMENTS);
 }
 
@@ -33,10 +37,10 @@ static int roll_back_log_safely(ROLLBACK_PARAMETERS)
 static inline void correct_savepoint_rollback(void)
 {
   for (size_t i = 0; i < FIRST_LOG_METHODS; i++)
-    if (log_methods[i] == roll_back_log)
+    if (binary_log[i] == roll_back_log)
     {
-      __atomic_store_n(&log_methods[i], roll_back_log_safely, __ATOMIC_RELEASE);
+      __atomic_store_n(&binary_log[i], roll_back_log_safely, __ATOMIC_RELEASE);
       return;
     }
-  fputs("force_binlog: ROLLBACK TO SAVEPOINT after NEXTVAL can crash this server\n", stderr);
+  fputs("force_binlog: ROLLBACK TO SAVEPOINT can crash this server\n", stderr);
 }
