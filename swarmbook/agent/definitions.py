@@ -66,7 +66,9 @@ def digest_of(*parts: object) -> str:
 
 def table_digest(definition: str, *, has_tablespace: bool) -> Digest:
     """Return the digest of the output of SHOW CREATE TABLE, in which the client has escaped the line ends."""
-    lines = [line.rstrip(",") for line in re.sub(r" AUTO_INCREMENT=\d+", "", definition).split("\\n")]
+    # After CREATE TABLE ... SELECT, only the other members may print the implicit default of a nullable column.
+    compared = re.sub(r" AUTO_INCREMENT=\d+| DEFAULT NULL", "", definition)
+    lines = [line.rstrip(",") for line in compared.split("\\n")]
     without_indexes = [line for line in lines if not line.startswith("  KEY ")]
     return Digest(digest_of(lines, has_tablespace), digest_of(without_indexes, has_tablespace))
 

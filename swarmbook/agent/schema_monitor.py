@@ -32,6 +32,8 @@ _BUSY_INTERVAL_S = 1.0
 #: Seconds without a change after which the monitor closes its connection.
 _DISCONNECT_AFTER_S = 30.0
 _BUCKETS_PER_ROUND = 32
+#: Increase this whenever a digest is computed differently, because agents of two releases meet during an upgrade.
+_DIGEST_METHOD = 2
 #: The number of names that the status and the metrics list.
 _MAX_LISTED = 10
 #: The number of marker files that a member offers to the others.
@@ -136,7 +138,7 @@ class SchemaMonitor:
     def summary(self) -> dict[str, Any]:
         """Return a digest of all definitions, and the markers. Only members with the same ``scope`` can be compared."""
         # Another version of the server may print the same definition differently.
-        scope = f"{self._history} {self._version}"
+        scope = f"{self._history} {self._version} {_DIGEST_METHOD}"
         return {"scope": scope, "digest": self._catalog.snapshot.digest, "markers": self._shared_markers}
 
     def answer(self, number: str) -> dict[str, Any]:

@@ -73,6 +73,8 @@ loose_innodb_buffer_pool_size_max = {memory_mb}M
 innodb_flush_log_at_trx_commit = 1
 innodb_autoinc_lock_mode = 2
 default_storage_engine = InnoDB
+# InnoDB refuses INSERT DELAYED, unless the server runs it as a plain INSERT
+max_delayed_threads = 0
 binlog_format = ROW
 wsrep_slave_threads = 2
 # A read waits for every commit that was acknowledged before it began

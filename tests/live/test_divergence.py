@@ -1,5 +1,6 @@
 """Divergence between members: the objects that applications create, evictions by Galera, and findings of `verify`."""
 
+import json
 from collections.abc import Callable
 
 import pymysql
@@ -62,6 +63,29 @@ def test_the_application_creates_triggers_and_functions_on_every_member(lab: Lab
             2 * number
         )
     assert containers(lab) == before, "no member was evicted"
+
+
+def test_a_table_from_an_outer_join_is_equal_on_every_member(lab):
+    lab.ensure_built()
+    ask(lab, "d1", "CREATE TABLE parts (id INT PRIMARY KEY, n INT NOT NULL) ENGINE=MyISAM")
+    ask(lab, "d1", "INSERT DELAYED INTO parts VALUES (1, 1)")
+    ask(
+        lab,
+        "d1",
+        "CREATE TABLE joined (PRIMARY KEY (id)) SELECT a.id, b.n FROM parts a LEFT JOIN parts b ON a.n = b.id",
+    )
+    assert {"DEFAULT NULL" in as_root(lab, node, "SHOW CREATE TABLE joined") for node in NODES} == {True, False}
+
+    def digest(node):
+        return json.loads(lab.machine(node).sh(f"docker exec {MEMBER} curl -s 127.0.0.1:9200/schema"))["digests"]
+
+    def has_read(node):
+        buckets = " ".join(f"127.0.0.1:9200/schema/{number}" for number in digest(node))
+        return buckets and "app.joined" in lab.machine(node).sh(f"docker exec {MEMBER} curl -s {buckets}")
+
+    until(lambda: all(map(has_read, NODES)))
+    assert digest("d1") == digest("d2") == digest("d3")
+    lab.book("verify", "--only", "08").expect(0)
 
 
 def test_verify_names_the_member_and_the_object_that_differ(lab: Lab) -> None:

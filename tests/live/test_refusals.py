@@ -78,7 +78,7 @@ REFUSED = [
     ("app", "CREATE TABLE u (id INT) PARTITION BY HASH (id) (PARTITION p STORAGE ENGINE MyISAM)", "InnoDB", WAYS),
     ("app", "CREATE TABLE u LIKE mysql.help_topic", "ENGINE=InnoDB", WAYS),
     ("root", "CREATE TABLE u LIKE mysql.help_topic", "ENGINE=InnoDB", WAYS),
-    ("app", "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW BEGIN SAVEPOINT s; ROLLBACK TO s; END", "procedure", ["direct"]),
+    ("app", "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW BEGIN SAVEPOINT s; ROLLBACK TO s; END", "in the caller", ["direct"]),
     ("app", "CREATE FUNCTION f() RETURNS INT BEGIN SAVEPOINT s; rollback to s; RETURN 1; END", "procedure", ["direct"]),
     ("root", "DROP TABLE IF EXISTS mysql.columns_priv", "--system=users", WAYS),
     ("app", "ALTER TABLE versioned PARTITION BY SYSTEM_TIME INTERVAL 1 DAY AUTO", "Omit AUTO", WAYS),

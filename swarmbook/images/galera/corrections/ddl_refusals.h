@@ -85,7 +85,7 @@ static const char *check_definition(const change *c)
       (has_token(&c->q, object, "AUTO") || has_phrase(&c->q, object, "UNSIGNED", "AS") || has_phrase(&c->q, object, "UNSIGNED", "GENERATED")))
     return "each would have its own history partitions or transaction IDs. Omit AUTO, and use TIMESTAMP(6) for ROW START and ROW END";
   if (IS_ANY(object, "FUNCTION", "TRIGGER") && is(c->replicated.verb, "CREATE") && contains(c->text, "ROLLBACK TO"))
-    return "a savepoint in a function or a trigger can leave them with other rows, or stop them. Use a procedure";
+    return "a savepoint in a function or a trigger can leave them with other rows, or stop them. Roll back in the caller";
   if ((defines_table && adds_sequence_default(c)) ||
       (IS_COMMAND(c, "create_trigger") && has_entry(&table, "COLUMNS", "COLUMN_DEFAULT LIKE", "'%nextval(`%'")))
     return "a sequence in a default is not always replicated. Use AUTO_INCREMENT, or NEXTVAL in the INSERT or in a BEFORE INSERT trigger";

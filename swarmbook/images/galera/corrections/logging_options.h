@@ -7,7 +7,6 @@
     statements, but their rows are still logged and replicated.
   - With binlog_alter_two_phase, the writer logs the end of an ALTER TABLE outside the cluster's GTID domain, so a replay would skip it.
   - With binlog_row_image = MINIMAL, a standby can take the change of a sequence for a new definition, and stop.
-  - With binlog_format = STATEMENT, each member would compute values such as UUID() by itself.
   - With wsrep_OSU_method = RSU, any account could change the schema of one member alone.
   - The binary log lacks div_precision_increment. A generated column even takes it from the session that has first opened its table.
 */
@@ -35,7 +34,7 @@ static bool keep_one_phase(void *variable, MYSQL_THD thd, enum enum_var_type sco
   return false;
 }
 
-static bool keep_global_value(void *variable, MYSQL_THD thd, enum enum_var_type scope)
+static bool keep_row_image(void *variable, MYSQL_THD thd, enum enum_var_type scope)
 {
   reset_value(thd, variable, sizeof(unsigned long));
   return false;

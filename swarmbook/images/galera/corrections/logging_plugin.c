@@ -24,8 +24,7 @@ static int init(void *plugin)
 {
   if (!set_callback(VARIABLE("unique_checks"), keep_unique_checks)) return 1;
   if (!set_callback(VARIABLE("binlog_alter_two_phase"), keep_one_phase)) return 1;
-  if (!set_callback(VARIABLE("binlog_row_image"), keep_global_value)) return 1;
-  if (!set_callback(VARIABLE("binlog_format"), keep_global_value)) return 1;
+  if (!set_callback(VARIABLE("binlog_row_image"), keep_row_image)) return 1;
   if (!set_callback(VARIABLE("wsrep_OSU_method"), keep_total_order)) return 1;
   if (!set_callback(VARIABLE("div_precision_increment"), keep_precision)) return 1;
   if (!set_callback(VARIABLE("sql_log_bin"), keep_statement_logging)) return 1;
