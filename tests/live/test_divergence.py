@@ -167,7 +167,8 @@ def test_the_documented_commands_resynchronize_a_member(lab: Lab) -> None:
 
 def test_verify_names_a_system_versioned_table_that_is_not_replicated(lab: Lab) -> None:
     lab.ensure_built()
-    create_unreplicated(lab, "versioned", "(id INT PRIMARY KEY) ENGINE=MyISAM WITH SYSTEM VERSIONING")
+    create_unreplicated(lab, "versioned", "(id INT PRIMARY KEY) ENGINE=MyISAM")
+    ask(lab, "d1", "ALTER TABLE versioned ADD SYSTEM VERSIONING")
     try:
         lab.book("verify").refused(1, "app.versioned (MyISAM)")
     finally:

@@ -79,7 +79,7 @@ REFUSED = [
     ("app", "CREATE TABLE u LIKE mysql.help_topic", "ENGINE=InnoDB", WAYS),
     ("root", "CREATE TABLE u LIKE mysql.help_topic", "ENGINE=InnoDB", WAYS),
     ("app", "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW BEGIN SAVEPOINT s; ROLLBACK TO s; END", "in the caller", ["direct"]),
-    ("app", "CREATE FUNCTION f() RETURNS INT BEGIN SAVEPOINT s; rollback to s; RETURN 1; END", "procedure", ["direct"]),
+    ("app", "CREATE FUNCTION f() RETURNS INT BEGIN SAVEPOINT s; rollback to s; RETURN 1; END", "in the caller", ["direct"]),
     ("root", "DROP TABLE IF EXISTS mysql.columns_priv", "--system=users", WAYS),
     ("app", "ALTER TABLE versioned PARTITION BY SYSTEM_TIME INTERVAL 1 DAY AUTO", "Omit AUTO", WAYS),
     ("app", f"CREATE TABLE u (id INT, {PERIOD.format('BIGINT UNSIGNED')}) WITH SYSTEM VERSIONING", "TIMESTAMP(6)", WAYS),
