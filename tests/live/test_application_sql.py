@@ -464,6 +464,7 @@ def test_the_application_can_grant_no_role(lab, form):
     assert app(lab, form.format("GRANT `inner_role` TO app")) == [REFUSED]
     roles = everywhere(lab, "SELECT Role FROM mysql.roles_mapping WHERE User = 'app' ORDER BY 1")
     assert roles.split() == ["outer_role"]
+    root(lab, NODES[0], "DROP ROLE outer_role")  # `verify` would report its ADMIN OPTION
 
 
 def test_a_prepared_view_keeps_its_definer_in_every_execution(lab):
