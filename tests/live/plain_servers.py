@@ -196,7 +196,9 @@ class Servers:
             f"{dump} --no-create-info mysql global_priv db roles_mapping; "
             f"mariadb {client} mysql -e '{_OBJECT_GRANTS}'"
         )
-        return _LOCAL_CLAUSES.sub("", output).splitlines()
+        # The rows of a table without a primary key have no defined order.
+        lines = _LOCAL_CLAUSES.sub("", output).splitlines()
+        return sorted(lines, key=lambda line: line if line.startswith("INSERT") else "")
 
     def export(self, number: int, target: Path) -> None:
         """Copy an idle server's datadir, as a crash would leave it, for the user mysql."""

@@ -94,6 +94,22 @@ def test_a_copy_that_differs_from_the_backup_is_not_reported_as_complete(lab):
     assert root(lab, "SELECT d FROM altered.dates") == "0000-00-00"
 
 
+@pytest.mark.parametrize(
+    ("name", "last"), [("drawn", "DO NEXTVAL(s)"), ("selected", "CREATE TABLE c (id INT PRIMARY KEY) SELECT 1 id")]
+)
+def test_a_backup_is_replayed_although_innodb_does_not_record_its_last_transaction(lab, name, last):
+    root(
+        lab,
+        f"CREATE DATABASE {name}; USE {name}; CREATE SEQUENCE s NOCACHE; CREATE TABLE t (id INT PRIMARY KEY); {last}",
+    )
+    lab.book("backup").expect(0)
+    root(lab, f"USE {name}; INSERT INTO t VALUES (NEXTVAL(s))")
+    lab.book("archive").expect(0)
+    lab.book("restore", "--only", name, "--into", f"{name}_copy").expect(0)
+    contents = "USE {}; SHOW TABLES; SELECT * FROM t; SELECT NEXTVAL(s)"
+    assert root(lab, contents.format(f"{name}_copy")) == root(lab, contents.format(name))
+
+
 def test_a_restore_replaces_an_incomplete_copy_but_not_a_complete_one(lab):
     root(
         lab,
@@ -115,6 +131,8 @@ def test_a_restore_replaces_an_incomplete_copy_but_not_a_complete_one(lab):
         "SET STATEMENT sql_log_bin = 0 FOR ALTER TABLE unlogged ADD v INT",
         "SET STATEMENT sql_log_bin = 0 FOR CREATE DATABASE unlogged",
         "EXECUTE IMMEDIATE 'BEGIN NOT ATOMIC SET sql_log_bin = 0; DROP DATABASE unlogged; END'",
+        "EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR CREATE DATABASE unlogged'",
+        "EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR CREATE VIEW unlogged.v AS SELECT 1'",
     ],
 )
 def test_a_replicated_change_reaches_the_binary_log_even_with_sql_log_bin_off(lab, statements):
@@ -122,13 +140,6 @@ def test_a_replicated_change_reaches_the_binary_log_even_with_sql_log_bin_off(la
     root(lab, f"USE app; {statements}")
     replicated, logged = root(lab, "SELECT WSREP_LAST_SEEN_GTID(), @@gtid_binlog_pos").split()
     assert replicated != before and replicated in logged.split(",")
-
-
-@pytest.mark.parametrize("change", ["CREATE DATABASE unlogged", "CREATE VIEW app.unlogged_view AS SELECT 1"])
-def test_prepared_ddl_that_would_not_be_logged_is_refused(lab, change):
-    statement = f"EXECUTE IMMEDIATE 'SET STATEMENT sql_log_bin = 0 FOR {change}'"
-    output = inside(lab, NODE, f"mariadb -e {shlex.quote(statement)} || true")
-    assert "ERROR 1180" in output and "Remove sql_log_bin" in output
 
 
 def test_verify_names_a_missing_definer(lab):

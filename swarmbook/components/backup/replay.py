@@ -110,21 +110,22 @@ def restored_position_probe(params: Params, name: str, folder: str, image: str) 
 
 
 def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image: str, name: str, folder: str) -> int:
-    """Check that the data is at the position in the backup's tags, and return its last used sequence number.
+    """Check that the data is not past the position in the backup's tags, and return its last used sequence number.
 
     That number is higher than the number in the backup's GTID if the last statements before the backup wrote nothing to
-    the binary log.
+    the binary log. InnoDB's position may be earlier than the backup's, because InnoDB records none for ``NEXTVAL()`` or
+    ``CREATE TABLE ... SELECT``.
     """
     tagged = last_seqno_of(plan.base, plan.source) or 0
     actual = host.ask(restored_position_probe(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
     position, _, gtid = actual.partition(",")
-    used = highest_seqno(gtid, int(plan.source.partition("-")[0]))
-    if position != plan.base.position or used < tagged:
+    uuid, _, seqno = position.partition(":")
+    if not uuid or uuid != plan.base.cluster_uuid or int(seqno) > int(plan.base.position.partition(":")[2]):
         expected = f"{plan.base.position},{plan.source}-{tagged}"
         raise mislabelled_backup_error(
             plan, f"the backup ends at {actual or 'an unknown transaction'}, but its tags specify {expected}"
         )
-    return used
+    return max(tagged, highest_seqno(gtid, int(plan.source.partition("-")[0])))
 
 
 def _send(book: Book, host: Host, log: RelayLog, size: int, image: str, name: str, folder: str) -> None:
