@@ -58,28 +58,30 @@ class ForkServer:
             OSError: The server does not accept requests.
         """
         with self._lock:
-            if self._process is None or self._process.poll() is not None:
-                self.start()
-            assert self._process is not None and self._process.stdin is not None
+            self._ensure_running()
             self._request_count += 1
-            order = {"number": self._request_count, "argv": argv, "env": dict(env), "cwd": cwd, "log": str(log)}
-            self._process.stdin.write(json.dumps(order).encode() + b"\n")
-            self._process.stdin.flush()
+            self._send({"number": self._request_count, "argv": argv, "env": dict(env), "cwd": cwd, "log": str(log)})
             return ForkedProcess(self, self._request_count)
 
     def release(self, pid: int) -> None:
         """Let the server reap a kernel once it has exited. The PID must not be signalled afterwards."""
-        self._notify({"release": pid})
+        with self._lock, contextlib.suppress(OSError, ValueError):  # a server that has exited has no zombies
+            self._send({"release": pid})
 
     def preload(self, numbers: Sequence[str]) -> None:
         """Let the server import the modules of these built-in notebooks, for the kernels that it forks later."""
-        self._notify({"preload": numbers})
+        with self._lock, contextlib.suppress(OSError):  # the request for a kernel reports a failed server
+            self._ensure_running()
+            self._send({"preload": numbers})
 
-    def _notify(self, message: Mapping[str, object]) -> None:
-        with self._lock, contextlib.suppress(OSError, ValueError):  # the server may have exited
-            if self._process is not None and self._process.stdin is not None:
-                self._process.stdin.write(json.dumps(message).encode() + b"\n")
-                self._process.stdin.flush()
+    def _ensure_running(self) -> None:
+        if self._process is None or self._process.poll() is not None:
+            self.start()
+
+    def _send(self, message: Mapping[str, object]) -> None:
+        if self._process is not None and self._process.stdin is not None:
+            self._process.stdin.write(json.dumps(message).encode() + b"\n")
+            self._process.stdin.flush()
 
     def start(self) -> None:
         """Start the server, which imports its modules in the background."""

@@ -90,7 +90,7 @@ def test_the_first_kernel_pool_uses_a_prestarted_fork_server(book: Any) -> None:
 
 @pytest.mark.slow
 def test_the_fork_server_preloads_the_first_phase_for_the_first_kernel(book: Any) -> None:
-    with KernelPool(env=book.env, notebooks=2) as pool:
+    with KernelPool(env=book.env, notebooks=2, phases=["01", "07"]) as pool:
         kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
         assert_imported = "import sys; assert {'swarmbook.phases.provision', 'fabric'} <= set(sys.modules)"
         assert pool.run(kernel.kc.execute(assert_imported, reply=True, timeout=60))["content"]["status"] == "ok"
@@ -107,7 +107,7 @@ def test_the_fork_server_preloads_the_libraries_behind_lazy_imports(book: Any) -
             [value.resolve() for value in values if isinstance(value, types.LazyImportType)]
         assert {name for name in sys.modules.keys() - preloaded if not name.startswith("swarmbook.")} == set()
     """
-    with KernelPool(env=book.env, notebooks=2) as pool:
+    with KernelPool(env=book.env, notebooks=2, phases=["01", "07"]) as pool:
         # The server imports the later phases after it has forked the first kernel.
         pool.run(pool.take(DEFAULT_KERNEL))
         kernel: Any = pool.run(pool.take(DEFAULT_KERNEL))
