@@ -54,7 +54,7 @@ class Catalog:
         self._unread: set[str] = set()
         self._undated = set(BUCKETS)  # the buckets whose ``since`` is not known
         self.snapshot = Snapshot()
-        self.cascading_versioned_tables: set[str] = set()  # see FileContents
+        self.unsafe_versioned_tables: set[str] = set()  # see FileContents
 
     def update(self, position: int) -> bool:
         """Read the changed definitions, and tell whether there were any. ``position`` must have been read before."""
@@ -91,9 +91,9 @@ class Catalog:
         before = self._contents.pop(path, FileContents()).digests
         if contents.digests:
             self._contents[path] = contents
-        self.cascading_versioned_tables.difference_update(before)
-        if contents.is_versioned_with_cascade:
-            self.cascading_versioned_tables.update(contents.digests)
+        self.unsafe_versioned_tables.difference_update(before)
+        if contents.history_can_differ:
+            self.unsafe_versioned_tables.update(contents.digests)
         for name in before.keys() | contents.digests:
             # An object with a file of its own may have had another definition since the last look.
             if before.get(name) == contents.digests.get(name) and not self._reader.object_name(path):

@@ -33,6 +33,8 @@ _VIEW_HEADER = b"TYPE=VIEW\n"
 _REFERENCED_TABLE = re.compile(r" REFERENCES (?:`(?:[^`]|``)+`\.)?`((?:[^`]|``)+)`")
 _CASCADE = re.compile(r"`\)( ON DELETE [A-Z ]+)? ON (DELETE|UPDATE) (CASCADE|SET NULL)")
 _VERSIONING = re.compile(r"\\n\) ENGINE=.* WITH SYSTEM VERSIONING($|\\n)")
+_TRANSACTION_IDS = re.compile(r"` bigint\(\d+\) unsigned GENERATED ALWAYS AS ROW START")
+_AUTO_PARTITIONS = re.compile(r"\\n PARTITION BY SYSTEM_TIME [^\\]* AUTO($|\\n)")
 _ERROR = re.compile(r"ERROR (\d+)")
 #: An unknown database, table or trigger.
 _MISSING_ERRORS = ("1049", "1146", "1360")
@@ -50,13 +52,13 @@ class FileContents:
     Args:
         table: The name of the file's table, if it has one.
         parents: The tables that its foreign keys reference. Renaming them changes the definition but not the file.
-        is_versioned_with_cascade: A foreign key changes the rows of this versioned table, at another time on each member.
+        history_can_differ: See :func:`can_history_differ`.
     """
 
     digests: Mapping[str, Digest] = field(default_factory=dict)
     table: str = ""
     parents: frozenset[str] = frozenset()
-    is_versioned_with_cascade: bool = False
+    history_can_differ: bool = False
 
 
 def digest_of(*parts: object) -> str:
@@ -71,6 +73,12 @@ def table_digest(definition: str, *, has_tablespace: bool) -> Digest:
     lines = [line.rstrip(",") for line in compared.split("\\n")]
     without_indexes = [line for line in lines if not line.startswith("  KEY ")]
     return Digest(digest_of(lines, has_tablespace), digest_of(without_indexes, has_tablespace))
+
+
+def can_history_differ(definition: str) -> bool:
+    """Tell whether each member gives a versioned table its own times in a cascade, transaction IDs or partitions."""
+    causes = (_CASCADE, _TRANSACTION_IDS, _AUTO_PARTITIONS)
+    return bool(_VERSIONING.search(definition)) and any(cause.search(definition) for cause in causes)
 
 
 def _single_digest(name: str, *parts: object) -> dict[str, Digest]:
@@ -187,5 +195,5 @@ class DefinitionReader:
             {name: table_digest(definition, has_tablespace=stamp is not None and stamp.has_tablespace)},
             table=names[1],
             parents=frozenset(parent.replace("``", "`") for parent in _REFERENCED_TABLE.findall(definition)),
-            is_versioned_with_cascade=bool(_CASCADE.search(definition) and _VERSIONING.search(definition)),
+            history_can_differ=can_history_differ(definition),
         )

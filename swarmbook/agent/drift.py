@@ -12,6 +12,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+#: Precedes a table in the status if only its history may differ.
+HISTORY_PREFIX = "the history of "
 #: A GET_LOCK() lock that ``swarmbook alter`` holds on the members while it builds an index. A server may continue the
 #: build, and keep the lock, after the run was killed.
 INDEX_BUILD_LOCK = "swarmbook.index"

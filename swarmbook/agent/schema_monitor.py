@@ -17,7 +17,7 @@ from typing import Any
 from swarmbook.agent import datadir, peers
 from swarmbook.agent.catalog import BUCKETS, Catalog, Snapshot
 from swarmbook.agent.client import Client, ServerError
-from swarmbook.agent.drift import INDEX_BUILD_LOCK, Bucket, Digest, Verdict, is_outvoted, next_verdict
+from swarmbook.agent.drift import HISTORY_PREFIX, INDEX_BUILD_LOCK, Bucket, Digest, Verdict, is_outvoted, next_verdict
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, UNCOMPARED
 from swarmbook.agent.stalls import Progress
@@ -189,7 +189,7 @@ class SchemaMonitor:
         self._markers.copy(peer.get("markers") for peer in self._peer_summaries().values())
         self._shared_markers = self._markers.to_share(position)
         tables = sorted({table for text in self._markers.read().values() for table in text.splitlines()})
-        old_versions = [f"the history of {table}" for table in sorted(self._catalog.cascading_versioned_tables)]
+        old_versions = [HISTORY_PREFIX + table for table in sorted(self._catalog.unsafe_versioned_tables)]
         self.findings = replace(self.findings, uncompared=(*tables, *old_versions)[:_MAX_LISTED])
 
     def _comparable_digests(self) -> dict[str, str]:

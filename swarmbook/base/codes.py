@@ -178,6 +178,7 @@ class Code(StrEnum):
     REFUSED_PROGRAM = "refused-program"
     REFUSED_GRANT = "refused-grant"
     ZONED_COLUMN = "zoned-column"
+    UNSAFE_HISTORY = "unsafe-history"
     DEFAULT_CHANGED = "default-changed"
     DIVERGED_DATA = "diverged-data"
     SET_ASIDE_NOT_COMPARED = "set-aside-not-compared"
@@ -248,5 +249,6 @@ NON_BLOCKING_CODES = frozenset(
         Code.REFUSED_PROGRAM,
         Code.REFUSED_GRANT,
         Code.ZONED_COLUMN,
+        Code.UNSAFE_HISTORY,
     }
 )

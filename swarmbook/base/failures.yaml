@@ -641,6 +641,16 @@ zoned-column:
     - Make it an ordinary column with `ALTER TABLE ... MODIFY`, assign it in triggers, and fill it once with `UPDATE`.
   test: tests/live/test_main_job.py::test_verify_names_the_objects_that_would_be_refused
 
+unsafe-history:
+  title: A system-versioned table's history can differ between the members
+  codes: [unsafe-history]
+  means: Each member gives the history its own times in a cascade, its own transaction IDs, and its own `AUTO` partitions.
+  fix: |
+    - Replace a cascading foreign key with one that has `RESTRICT`.
+    - Remove `AUTO` with `ALTER TABLE ... REMOVE PARTITIONING`.
+    - Copy a table with transaction IDs into one that uses `TIMESTAMP(6)`. The copy has no history.
+  test: tests/live/test_application_sql.py::test_a_history_that_can_differ_is_reported
+
 default-changed:
   title: A default would change an existing cluster
   codes: [default-changed]

@@ -582,14 +582,22 @@ def test_rows_that_may_differ_are_reported_until_they_are_compared(lab):
     until(lambda: not findings(lab, "uncompared"))
 
 
-def test_a_cascade_into_a_versioned_table_is_reported(lab):
-    reference = "FOREIGN KEY (id) REFERENCES zoned (id) ON DELETE CASCADE"
-    root(
-        lab, writer(lab), f"{AS_A_DUMP} CREATE TABLE versioned (id INT PRIMARY KEY, {reference}) WITH SYSTEM VERSIONING"
-    )
-    until(lambda: list(findings(lab, "uncompared")) == NODES)
-    assert not app(lab, "DROP TABLE versioned")
+def test_a_history_that_can_differ_is_reported(lab):
+    period = "s BIGINT UNSIGNED AS ROW START, e BIGINT UNSIGNED AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)"
+    tables = {
+        "cascaded": ", FOREIGN KEY (id) REFERENCES owners (id) ON DELETE CASCADE) WITH SYSTEM VERSIONING",
+        "numbered": f", {period}) WITH SYSTEM VERSIONING",
+        "rotated": ") WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME INTERVAL 1 HOUR AUTO",
+        "owners": ") WITH SYSTEM VERSIONING",
+    }
+    created = "; ".join(f"CREATE TABLE {name} (id INT PRIMARY KEY{rest}" for name, rest in tables.items())
+    root(lab, writer(lab), f"{AS_A_DUMP} {created}")
+    until(lambda: [len(names) for names in findings(lab, "uncompared").values()] == [3] * len(NODES))
+    named = "table app.cascaded, table app.numbered, table app.rotated"
+    lab.book("verify", "--only", "08").refused(1, named, "swarmbook explain unsafe-history")
+    assert not app(lab, "DROP TABLE cascaded, numbered", "ALTER TABLE rotated REMOVE PARTITIONING")
     until(lambda: not findings(lab, "uncompared"))
+    assert not app(lab, "DROP TABLE rotated, owners")
 
 
 def count_alarms(lab):

@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from swarmbook.agent.drift import HISTORY_PREFIX
 from swarmbook.agent.system_databases import holds_data_sql
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.members import QueryProbe, query_probe
@@ -182,6 +183,12 @@ def check_programs(*answers: Sequence[str] | None) -> Check:
     """Check that no stored program contains a refused statement, given the answers of the probes for programs."""
     programs = None if None in answers else sorted({name for answer in answers for name in answer or ()})
     return check_none("stored programs with a refused statement", programs, Code.REFUSED_PROGRAM)
+
+
+def history_checks(uncompared: Iterable[str]) -> list[Check]:
+    """Return a failed check if the agents' lists of uncompared tables name a history."""
+    names = sorted({name.removeprefix(HISTORY_PREFIX) for name in uncompared if name.startswith(HISTORY_PREFIX)})
+    return [check_none("versioned tables whose history can differ", names, Code.UNSAFE_HISTORY)] if names else []
 
 
 def check_time_columns(columns: Iterable[TimeColumn] | None) -> Check:

@@ -25,6 +25,7 @@ from swarmbook.components.galera.refused_grants import check_grantors, refused_g
 from swarmbook.components.galera.refused_objects import (
     check_programs,
     check_time_columns,
+    history_checks,
     refused_programs_probe,
     stopped_programs_probe,
     time_columns_probe,
@@ -192,6 +193,7 @@ def check_members(book: Book) -> CheckTable:
     )
     agents = book.fleet.each(lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True), members)
     responding = {name: agent for name, agent in agents.items() if agent}
+    rows += history_checks(name for agent in responding.values() for name in agent.uncompared)
     lost_names, unchecked = find_lost_names(book, responding, book.ready())
     rows += lost_name_checks(book.params, lost_names)
     rows += unchecked_name_checks(unchecked)
