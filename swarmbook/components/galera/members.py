@@ -132,15 +132,15 @@ class QueryProbe[Rows](Probe[Rows]):
     query: str
 
 
+@dataclass(frozen=True)
 class Answers:
-    """The output of :func:`queries_probe`."""
+    """The output of :func:`queries_probe`, by query."""
 
-    def __init__(self, results: Mapping[str, object]) -> None:
-        self._results = results
+    results: Mapping[str, object]
 
     def to[Rows](self, probe: QueryProbe[Rows]) -> Rows:
         """Return the result of one of the probes."""
-        return cast("Rows", self._results[probe.query])
+        return cast("Rows", self.results[probe.query])
 
 
 def queries_probe(service: str, probes: Sequence[QueryProbe[Any]]) -> Probe[Answers]:

@@ -153,7 +153,7 @@ def _probe_locations() -> Iterator[tuple[str, str, int]]:
         module = ".".join(file.relative_to(ROOT).with_suffix("").parts)
         for top in tree_of(file).body:
             for node in ast.walk(top):
-                if not (isinstance(node, ast.Call) and ast.unparse(node.func) == "Probe"):
+                if not (isinstance(node, ast.Call) and ast.unparse(node.func) in ("Probe", "QueryProbe")):
                     continue
                 if isinstance(top, ast.FunctionDef):
                     yield module, top.name, node.lineno
