@@ -44,7 +44,7 @@ def fresh_clone(commit: str) -> Iterator[Path]:
 
 
 def make(clone: Path, *arguments: str) -> float:
-    """Run ``make`` in a clone with the Python version of its commit, and return the wall time."""
+    """Run ``make`` in a clone with the Python version of its commit, and return the elapsed seconds."""
     # Releases without that file ran on Python 3.14 at most.
     python = [] if (clone / ".python-version").exists() else ["PYTHON=python3.14"]
     environment = {key: value for key, value in os.environ.items() if not key.startswith(("MAKE", "SWARMBOOK_"))}
