@@ -9,7 +9,7 @@ from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import scaled
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.addresses import endpoint_addresses
-from swarmbook.components.galera.agents import AgentStatus, agent_request, agent_status_probe, parse_agent_status
+from swarmbook.components.galera.agents import AgentStatus, agent_request, ask_agent, parse_agent_status
 from swarmbook.components.galera.data import data_folder
 from swarmbook.components.galera.diverged import DATADIR_PREFIX, diverged_datadirs_probe
 from swarmbook.components.galera.lost_names import find_lost_names, nodes_lacking_names
@@ -218,10 +218,9 @@ def status(book: Book) -> list[NodeStatus]:
             probe = member_and_agent_probe(book.params, host.name)
             member, agent_status, settings = host.ask(probe, timeout_s=timeout_s, quiet=True)
             row = replace(_with_member(row, member), settings=settings)
-            if agent_status is None and row.serves:
+            if row.serves and (agent_status is None or agent_status.outdated):
                 # Ask again with a longer timeout, because the node may only be busy.
-                retry = agent_status_probe(book.params, host.name, _AGENT_RETRY_S)
-                agent_status = host.ask(retry, quiet=True)
+                agent_status = ask_agent(book.params, host, _AGENT_RETRY_S)
             if agent_status is None:
                 return replace(row, impairment="its agent does not respond" if row.serves else "")
             agents[host.name] = agent_status

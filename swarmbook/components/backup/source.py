@@ -6,7 +6,7 @@ from swarmbook.base.codes import Code
 from swarmbook.base.errors import CommandFailed, HostUnreachable, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.backup.logs import BinlogPosition, Member, position_probe
-from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, ask_agents, writer_among
+from swarmbook.components.galera.agents import AgentStatus, ask_agent, ask_agents, writer_among
 from swarmbook.ssh.hosts import Host
 
 
@@ -20,7 +20,7 @@ def responding_members(book: Book) -> dict[str, Member]:
 
     def ask(host: Host) -> tuple[AgentStatus, BinlogPosition] | None:
         try:
-            agent = host.ask(agent_status_probe(book.params, host.name), quiet=True)
+            agent = ask_agent(book.params, host)
             log = host.ask(position_probe(agent.container), quiet=True) if agent else None
         except CommandFailed, HostUnreachable:
             return None

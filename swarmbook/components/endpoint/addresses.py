@@ -7,7 +7,7 @@ from typing import Any
 from swarmbook.base.errors import OutOfOrder, SwarmbookError, WorldError
 from swarmbook.book.book import Book
 from swarmbook.components.endpoint.haproxy import published_port
-from swarmbook.components.galera.agents import AgentStatus, agent_status_probe, writer_among
+from swarmbook.components.galera.agents import AgentStatus, ask_agent, writer_among
 from swarmbook.components.galera.members import DEPLOY_ENDPOINT, ROLES, consul_name, endpoint_name, member_name
 from swarmbook.model.node import Endpoint
 from swarmbook.ssh.fleet import MAX_CONCURRENT_HOSTS, fan_out
@@ -48,7 +48,7 @@ def agent_statuses(book: Book) -> dict[str, AgentStatus | SwarmbookError | None]
 
     def query(node: str) -> AgentStatus | SwarmbookError | None:
         try:
-            return fleet[node].ask(agent_status_probe(book.params, node), quiet=True)
+            return ask_agent(book.params, fleet[node])
         except SwarmbookError as error:
             return error
 

@@ -1,12 +1,14 @@
 """Probe the members' agents for their roles."""
 
+import contextlib
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 
 from swarmbook.base.codes import Code
-from swarmbook.base.errors import HostUnreachable, LoginRefused, OutOfOrder, WorldError
+from swarmbook.base.errors import HostUnreachable, LoginRefused, OutOfOrder, WaitTimeout, WorldError
+from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
 from swarmbook.components.galera.members import (
     find_process,
@@ -62,6 +64,7 @@ class AgentStatus:
         lost_names: The serving members whose names do not resolve on this node.
         has_corrections: The member is not a stock server.
         logs_purged: Binary logs were purged in the last hour to free the disk.
+        outdated: The member was in the primary component at the agent's last poll, which is too old to give a role.
     """
 
     container: str
@@ -83,6 +86,7 @@ class AgentStatus:
     lost_names: tuple[str, ...] = ()
     has_corrections: bool = True
     logs_purged: bool = False
+    outdated: bool = False
 
     @property
     def role(self) -> str:
@@ -101,6 +105,8 @@ echo "$c" | as container
 timeout @{seconds} nsenter --net --target "$pid" bash -c @{request} 2>/dev/null | sed -n '/^{.*}$/p' | as says"""
 _REQUEST = sh(r"exec 3<>/dev/tcp/127.0.0.1/@{port} && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && cat <&3", port=AGENT_PORT)
 _RESPONSE_TIMEOUT_S = 3
+#: An agent's own timeout for a query. By then, it has either polled its member or reports it as unresponsive.
+_POLL_TIMEOUT_S = 5
 
 
 def agent_request() -> Script:
@@ -147,7 +153,26 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         lost_names=tuple(name(str(member)) for member in data.get("lost_names", ())),
         has_corrections=data.get("corrections") is not False,
         logs_purged=data.get("logs_purged") is True,
+        outdated=data.get("primary") is True and data.get("fresh") is False,
     )
+
+
+def ask_agent(params: Params, host: Host, within_s: int = _RESPONSE_TIMEOUT_S) -> AgentStatus | None:
+    """Return the status of a node's agent, or None if no member's agent responds there in time.
+
+    On a busy node, an agent's poll can be late. The agent reports no role until the poll ends, so this waits for it.
+    """
+    probe = agent_status_probe(params, host.name, within_s)
+    status = None
+
+    def is_current() -> tuple[bool, None]:
+        nonlocal status
+        status = host.ask(probe, quiet=True)
+        return status is None or not status.outdated, None
+
+    with contextlib.suppress(WaitTimeout):
+        wait_for(f"the agent on {host.name} has polled its member", is_current, timeout_s=_POLL_TIMEOUT_S, works=True)
+    return status
 
 
 def _impairment(progress: Mapping[str, object], *, lagging: bool) -> str:
@@ -180,7 +205,7 @@ def ask_agents(
 
     def ask(within_s: int, host: Host) -> AgentStatus | None:
         try:
-            return host.ask(agent_status_probe(book.params, host.name, within_s), quiet=True)
+            return ask_agent(book.params, host, within_s)
         except HostUnreachable as error:
             if isinstance(error, LoginRefused) or not skip_unreachable:
                 raise

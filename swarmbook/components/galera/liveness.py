@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import agent_status_probe
+from swarmbook.components.galera.agents import ask_agent
 from swarmbook.components.galera.members import docker_ps_command, service_name
 from swarmbook.components.galera.probe import Wsrep, read_wsrep
 from swarmbook.ssh.commands import sh
@@ -83,7 +83,7 @@ def members_stable(book: Book, names: Sequence[str], size: int | None) -> tuple[
         elif wsrep.paused > MAX_PAUSED_FRACTION:
             problems.append(f"{name}: flow control pauses writes {wsrep.paused:.0%} of the time")
     if not problems:
-        agents = book.fleet.each(lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True), names)
+        agents = book.fleet.each(lambda host: ask_agent(book.params, host), names)
         for name, agent in agents.items():
             if agent is None:
                 problems.append(f"{name}: its agent does not respond")

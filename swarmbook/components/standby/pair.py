@@ -10,7 +10,7 @@ from swarmbook.base.errors import OutOfOrder, SwarmbookError, UsageError, WorldE
 from swarmbook.base.text import shell_quoted
 from swarmbook.base.wait import wait_for
 from swarmbook.book.book import Book
-from swarmbook.components.galera.agents import AgentStatus, Replica, agent_status_probe, writer_among
+from swarmbook.components.galera.agents import AgentStatus, Replica, ask_agent, writer_among
 from swarmbook.components.galera.members import service_name, sql_command
 from swarmbook.components.galera.replication_source import (
     Source,
@@ -175,9 +175,7 @@ def _ask_all_members[T](book: Book, ask: Callable[[Host], T]) -> dict[str, T | S
 
 def observe_cluster(book: Book, domain: int) -> tuple[ClusterState, str]:
     """Probe all members of a cluster. Return its state, and the reasons why any members did not respond."""
-    agent_results = _ask_all_members(
-        book, lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True)
-    )
+    agent_results = _ask_all_members(book, lambda host: ask_agent(book.params, host))
     results = _ask_all_members(book, lambda host: host.ask(standby_member_probe(book.params, host.name), quiet=True))
     statuses = {node: result for node, result in agent_results.items() if isinstance(result, AgentStatus)}
     members = {node: result for node, result in results.items() if isinstance(result, MemberReplication)}

@@ -13,7 +13,7 @@ from swarmbook.base.activity import doing
 from swarmbook.base.codes import Code
 from swarmbook.base.errors import WorldError
 from swarmbook.base.wait import wait_for
-from swarmbook.components.galera.agents import agent_status_probe, find_writer
+from swarmbook.components.galera.agents import ask_agent, find_writer
 from swarmbook.components.sql.definitions import plain_indexes
 from swarmbook.components.sql.schema import SchemaObject, definition_of, table_type
 from swarmbook.components.sql.server import Server, SqlFailed
@@ -86,7 +86,7 @@ def _wait_until_synced(target: Target, node: str, member: Server) -> None:
         if state != "Synced":
             return False, state
         # Galera also reports Synced for a reader that has suspended its flow control.
-        agent = target.book.fleet[node].ask(agent_status_probe(target.book.params, node), quiet=True)
+        agent = ask_agent(target.book.params, target.book.fleet[node])
         problem = agent.impairment if agent else "its agent does not respond"
         return not problem, problem
 

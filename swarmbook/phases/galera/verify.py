@@ -13,7 +13,7 @@ from swarmbook.base.wait import scaled, wait_for
 from swarmbook.book.book import Book
 from swarmbook.book.display import show_picture
 from swarmbook.book.step import look
-from swarmbook.components.galera.agents import agent_status_probe
+from swarmbook.components.galera.agents import ask_agent
 from swarmbook.components.galera.comparison import compare_accounts, compare_contents, compare_schemas
 from swarmbook.components.galera.counters import cache_counters
 from swarmbook.components.galera.data import data_folder
@@ -191,7 +191,7 @@ def check_members(book: Book) -> CheckTable:
     rows += diverged_datadir_checks(
         folder, book.fleet.each(lambda host: host.ask(diverged_datadirs_probe(folder)), members)
     )
-    agents = book.fleet.each(lambda host: host.ask(agent_status_probe(book.params, host.name), quiet=True), members)
+    agents = book.fleet.each(lambda host: ask_agent(book.params, host), members)
     responding = {name: agent for name, agent in agents.items() if agent}
     rows += history_checks(name for agent in responding.values() for name in agent.uncompared)
     lost_names, unchecked = find_lost_names(book, responding, book.ready())

@@ -1,11 +1,12 @@
 """A slow member agent is asked again before it is reported as missing."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.agents import AgentStatus, ask_agents, find_writer
+from swarmbook.components.galera.agents import AgentStatus, ask_agents, find_writer, serving_writer
 from swarmbook.params import Params
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
@@ -49,3 +50,11 @@ def test_a_writer_that_is_elected_while_the_previous_one_hangs_is_found():
     before = AgentStatus("0123456789ab", reader=True, term=2, writer_is="galera-sw1")
     after = AgentStatus("0123456789ab", writer=True, reader=True, term=3, writer_is="galera-sw2")
     assert find_writer(book_of(sw1=[None], sw2=[before, after])) == ("sw2", {"sw2": after})
+
+
+def test_a_writer_whose_agent_polls_late_is_found():
+    writer = AgentStatus("0123456789ab", writer=True, reader=True, term=2, writer_is="galera-sw1")
+    late = replace(writer, writer=False, reader=False, outdated=True)
+    assert serving_writer(book_of(sw1=[late, late, writer])) == "sw1"
+    with raises(Code.MEMBER_DOWN):
+        serving_writer(book_of(sw1=[late, replace(late, outdated=False)]))
