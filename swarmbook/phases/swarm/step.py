@@ -167,10 +167,10 @@ class Form(Step[Swarm, Params]):
                     sh("docker swarm update --dispatcher-heartbeat @{period}s >/dev/null", period=change.seconds)
                 )
             if todo.take(Action.SWARM_CERTIFICATE_DAYS):
-                # Rotate the CA, because only a rotation replaces the existing 90-day certificates. The swarm replaces
-                # them at once, and completes the rotation by itself three seconds later.
+                # Rotate the CA, because only a rotation replaces the existing 90-day certificates. The command waits
+                # for every node.
                 hours = 24 * wanted.certificate_days
-                script.append(sh("docker swarm ca --rotate --detach --cert-expiry @{hours}h >/dev/null", hours=hours))
+                script.append(sh("docker swarm ca --rotate --quiet --cert-expiry @{hours}h >/dev/null", hours=hours))
             if script[1:]:
                 run_update(book.fleet[leader], lines(*script))
             todo.take(Action.AWAIT_NODE)
