@@ -120,12 +120,15 @@ def _check_backup_position(params: Params, host: Host, plan: RestorePlan, image:
     actual = host.ask(restored_position_probe(params, name, folder, image), timeout_s=_SERVER_TIMEOUT_S)
     position, _, gtid = actual.partition(",")
     uuid, _, seqno = position.partition(":")
-    if not uuid or uuid != plan.base.cluster_uuid or int(seqno) > int(plan.base.position.partition(":")[2]):
+    used = highest_seqno(gtid, int(plan.source.partition("-")[0]))
+    matches = position == plan.base.position and used >= tagged
+    same_history = uuid and uuid == plan.base.cluster_uuid
+    if not (matches or (same_history and int(seqno) < int(plan.base.position.partition(":")[2]))):
         expected = f"{plan.base.position},{plan.source}-{tagged}"
         raise mislabelled_backup_error(
             plan, f"the backup ends at {actual or 'an unknown transaction'}, but its tags specify {expected}"
         )
-    return max(tagged, highest_seqno(gtid, int(plan.source.partition("-")[0])))
+    return max(tagged, used)
 
 
 def _send(book: Book, host: Host, log: RelayLog, size: int, image: str, name: str, folder: str) -> None:

@@ -21,6 +21,7 @@ from swarmbook.components.backup.binlog import InvalidStream, Reader, Statement,
 from swarmbook.components.backup.finding import containing, find_statements
 from swarmbook.components.backup.logs import BinlogPosition, Log, Member
 from swarmbook.components.backup.relay_log import RelayLog, _require_continuity
+from swarmbook.components.backup.replay import _check_backup_position
 from swarmbook.components.backup.replay_events import adapt_for_replay
 from swarmbook.components.backup.restic import Restic
 from swarmbook.model.archive import (
@@ -304,6 +305,22 @@ def base(number: int, at: float = 0, **other: Any) -> Snapshot:
         Snapshot(f"{int(at):064x}", NOW + timedelta(seconds=at), "lab", "galera", "m", f"{UUID}:{number + 3}", f"0-1-1,7-7-{number}", "11.8", 9, 0.0, True),
         **other,
     )  # fmt: skip
+
+
+def used_number(position):
+    host = SimpleNamespace(ask=lambda *_, **__: position)
+    return _check_backup_position(Params(), host, RestorePlan(base(9), "7-7", ()), "image", "name", "/folder")
+
+
+@pytest.mark.parametrize(("end", "used"), [("12,7-7-9", 9), ("12,7-7-11", 11), ("10,7-7-7", 9)])
+def test_a_backup_continues_after_its_tags_or_after_the_numbers_that_it_has_used(end, used):
+    assert used_number(f"{UUID}:{end}") == used
+
+
+@pytest.mark.parametrize("position", ["", f"{UUID}:13,7-7-10", f"{UUID}:12,7-7-8", f"{UUID[::-1]}:12,7-7-9"])
+def test_a_backup_that_contradicts_its_tags_is_refused(position):
+    with raises(Code.SNAPSHOT_DAMAGED, "but its tags specify"):
+        used_number(position)
 
 
 def test_a_segment_round_trips_through_its_tags() -> None:
