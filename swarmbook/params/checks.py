@@ -378,7 +378,8 @@ def _check_backups_and_alerts(p: Params, invalid: set[str]) -> Iterator[Mistake]
         yield Mistake(
             0, "mariadb_binlog_max_mb", what, "remove with_backups: false, or lower mariadb_binlog_days instead"
         )
-    if p.schedules_to_repository() and not any(key.startswith("backup_") for key in invalid):
+    names_repository = p.schedules_to_repository() or (p.with_backups and p.backup_node_login)
+    if names_repository and not any(key.startswith("backup_") for key in invalid):
         if not (p.backup_node_repository or p.backup_repository).startswith(("rest:", "s3:")):
             what = "scheduled backups require an append-only REST server or a versioned S3 bucket"
             yield Mistake(0, "with_backups", what, "set backup_repository to a rest: or s3: address")

@@ -4,15 +4,16 @@ from collections.abc import Collection
 
 from pydantic import BaseModel
 
-#: Maps each method of ``Params`` to the parameter that the method reads.
-_PARAMETER_BY_METHOD = {
-    "managers": "swarm_managers",
-    "members": "galera_nodes",
-    "subnets": "overlay_subnet",
-    "schedules_backups": "with_backups",
-    "schedules_to_repository": "with_backups",
-    "has_firewall": "firewall",
-    "packages_go": "undo_packages",
+#: The parameters that each method of ``Params`` reads.
+PARAMETERS_BY_METHOD = {
+    "managers": ("nodes", "swarm_managers"),
+    "members": ("nodes", "galera_nodes"),
+    "subnets": ("overlay_subnet", "swarm_address_pool"),
+    "schedules_backups": ("with_backups",),
+    "schedules_to_repository": ("with_backups", "backup_repository", "backup_node_repository"),
+    "restores_another_cluster": ("cluster", "restore_cluster"),
+    "has_firewall": ("firewall", "provider"),
+    "packages_go": ("undo_packages", "provider"),
 }
 
 
@@ -31,9 +32,9 @@ class PhaseView:
         self.phase = phase
 
     def __getattr__(self, name: str) -> object:
-        read = _PARAMETER_BY_METHOD.get(name, name)
-        if read in type(self._params).model_fields and read not in self._allowed:
-            raise AttributeError(
-                f"phase {self.phase} reads the parameter {read!r}, which its notebook does not declare"
-            )
+        for read in PARAMETERS_BY_METHOD.get(name, (name,)):
+            if read in type(self._params).model_fields and read not in self._allowed:
+                raise AttributeError(
+                    f"phase {self.phase} reads the parameter {read!r}, which its notebook does not declare"
+                )
         return getattr(self._params, name)

@@ -437,7 +437,7 @@ class Params(BaseModel):
     )
     backup_repository: Repository = _param(
         "",
-        "11 12 13 15 26 27 91",
+        "11 12 13 15 24 26 27 91",
         "restic repository: a local directory, or an sftp:, rest: or s3: address; empty: backups/CLUSTER in the project directory",
     )
     backup_password: SecretReference = _param(
@@ -474,7 +474,7 @@ class Params(BaseModel):
     )
     backup_node_repository: Repository = _param(
         "",
-        "11",
+        "11 24 26",
         "address at which the nodes reach the backup repository: an append-only REST server or a versioned S3 bucket; empty: same as backup_repository",
     )
     backup_node_login: SuppliedSecret = _param(
@@ -727,9 +727,7 @@ class Params(BaseModel):
 
     def schedules_to_repository(self) -> bool:
         """Tell whether the schedulers use ``backup_repository`` instead of the nodes' own disks."""
-        return bool(
-            self.with_backups and (self.backup_repository or self.backup_node_repository or self.backup_node_login)
-        )
+        return bool(self.with_backups and (self.backup_repository or self.backup_node_repository))
 
     def restores_another_cluster(self) -> bool:
         """Tell whether a restore uses the backups of a cluster other than this one."""

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from swarmbook.params.phase_view import PARAMETERS_BY_METHOD
 from swarmbook.params.schema import Params
 from tests.unit.source import tree_of
 
@@ -91,3 +92,16 @@ def test_a_notebook_declares_every_parameter_that_its_steps_read(notebook: Path)
 
 def test_the_source_scan_finds_a_parameter_that_only_one_drill_fault_reads() -> None:
     assert "consul_management_token" in parameters_read_by(ROOT / "notebooks" / "30_drill.ipynb")
+
+
+def test_a_view_checks_every_parameter_that_a_method_reads():
+    methods = scope_of(tree_of(ROOT / "swarmbook/params/schema.py"))["Params"].body
+    read = {
+        method.name: {node.attr for node in ast.walk(method) if isinstance(node, ast.Attribute)}
+        & {*Params.model_fields}
+        for method in methods
+        if isinstance(method, ast.FunctionDef) and not method.name.startswith("_")
+    }
+    # The names only keep a secret from being equal to one of them.
+    del read["names"], read["view"]
+    assert read == {name: set(parameters) for name, parameters in PARAMETERS_BY_METHOD.items()}
