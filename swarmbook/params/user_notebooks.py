@@ -69,6 +69,12 @@ def is_default(name: str, value: object) -> bool:
     return name in Params.model_fields and value == Params.model_fields[name].default
 
 
+def derived_defaults(values: Mapping[str, Any]) -> set[str]:
+    """Return the parameters among ``values`` that have the default which follows from the other parameters."""
+    derived = Params(**{key: values[key] for key in ("provider", "certificate_days") if key in values})
+    return {key for key in ("with_watch", "certificate_renew_days") if values.get(key) == getattr(derived, key)}
+
+
 def is_valid_built_in(name: str, value: object) -> bool:
     """Tell whether a built-in parameter of this name accepts a value."""
     try:
@@ -88,9 +94,7 @@ def stored_values(params: Params, notebooks: Sequence[UserNotebook], *, defaults
                 values.setdefault(NOTEBOOK_KEY_PREFIX + name, values[name])
     if defaults:
         return values
-    # Some defaults follow from these two parameters.
-    derived = Params(provider=params.provider, certificate_days=params.certificate_days)
-    implied = {key for key in ("with_watch", "certificate_renew_days") if values[key] == getattr(derived, key)}
+    implied = derived_defaults(values)
     return {
         key: value
         for key, value in values.items()

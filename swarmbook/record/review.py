@@ -10,7 +10,7 @@ from swarmbook.base.text import first_lines, format_count
 from swarmbook.model.file_digests import is_size_digest, matches
 from swarmbook.model.plan import FILE, LOCAL_FILE, NOT_HASHABLE, PinnedFiles, Plan, read_plan
 from swarmbook.model.registry import PHASES
-from swarmbook.params.user_notebooks import NOTEBOOK_KEY_PREFIX, is_default
+from swarmbook.params.user_notebooks import NOTEBOOK_KEY_PREFIX, derived_defaults, is_default
 from swarmbook.record.approvals import signatures_of
 from swarmbook.record.audit import audit
 from swarmbook.record.runs import list_run_folders
@@ -24,13 +24,13 @@ _NEVER_COVERED = (
 def describe_inputs(plan: Plan) -> str:
     """List the plan's notebooks, their parameters, and their cells with unknown effects."""
     lines = [f"Notebooks: {', '.join(plan.order)}"]
-    shown: set[str] = set()
+    omitted = derived_defaults(plan.parameters)
     for review in plan.reviews.values():
-        shown.update(name for name in review.values if NOTEBOOK_KEY_PREFIX + name not in plan.parameters)
+        omitted.update(name for name in review.values if NOTEBOOK_KEY_PREFIX + name not in plan.parameters)
     given = {
         key: value
         for key, value in plan.parameters.items()
-        if not (is_default(key, value) or key in shown or key.startswith(NOTEBOOK_KEY_PREFIX))
+        if not (is_default(key, value) or key in omitted or key.startswith(NOTEBOOK_KEY_PREFIX))
     }
     if given:
         lines += [
