@@ -37,8 +37,13 @@ def dependency_versions() -> dict[str, str]:
     except metadata.PackageNotFoundError:
         requirements = []
     names = (re.split(r"[^A-Za-z0-9._-]", text, maxsplit=1)[0] for text in requirements if "extra ==" not in text)
-    installed = {name: next(iter(metadata.distributions(name=name)), None) for name in sorted(names)}
-    return {name: _headers(distribution)["Version"] for name, distribution in installed.items() if distribution}
+    return {name: version for name in sorted(names) if (version := _installed_version(name))}
+
+
+def _installed_version(name: str) -> str:
+    # An interrupted upgrade can leave a distribution's folder without its metadata.
+    versions = (_headers(distribution).get("Version") for distribution in metadata.distributions(name=name))
+    return next(filter(None, versions), "")
 
 
 def _headers(distribution: metadata.Distribution) -> dict[str, str]:
