@@ -38,6 +38,7 @@ from swarmbook.agent.positions import (
 )
 from swarmbook.agent.processes import AS_MYSQL, Processes, StartFailed, as_mysql, log, show_errors
 from swarmbook.agent.startup import StartupOrders, View
+from swarmbook.agent.unrecorded import count_unrecorded
 
 #: The position that the member had when it last asked for a state transfer. Removed once the transfer is over.
 POSITION_BEFORE_TRANSFER = ROOT / "reached"
@@ -146,8 +147,11 @@ def recover_position(processes: Processes) -> str:
     return positions[-1] if positions else ""
 
 
-def inspect_datadir(processes: Processes) -> tuple[DatadirState, str]:
-    """Inspect the datadir. Return its state, and the position that InnoDB recovered if recovery was needed."""
+def inspect_datadir(processes: Processes, gtid_domain: int) -> tuple[DatadirState, str]:
+    """Inspect the datadir. Return its state, and the position that InnoDB recovered if recovery was needed.
+
+    ``gtid_domain`` is 0 for a member without binary logs.
+    """
     forks = read_forks(read(_FORKS_FILE).split())[-_MAX_FORKS:]
     if (DATA / ".sst").exists():
         log("discarding an incomplete state transfer")
@@ -171,13 +175,22 @@ def inspect_datadir(processes: Processes) -> tuple[DatadirState, str]:
     position = read_position(recovered)
     if position is None or position.uuid == NO_POSITION.uuid:
         return DatadirState(DatadirCondition.NONE, None, forks, irreplaceable=True), ""
-    if position.uuid == saved.uuid:
+    if unrecorded := gtid_domain and _count_unrecorded(gtid_domain, position, recovered):
+        log(f"InnoDB's position lacks the last {unrecorded} transactions, so Galera cannot continue from it")
+        position = Position(position.uuid, position.seqno + unrecorded)
+    elif position.uuid == saved.uuid:
         return DatadirState(DatadirCondition.SOUND, position, forks), recovered
     with as_mysql():
         errors = read(SERVER_STATUS)
     if "Inconsistency detected" in errors and not lost_vote_with_unique_data(errors):
         write(EVICTED_MARKER, time.strftime("%FT%TZ\n", time.gmtime()))
     return DatadirState(DatadirCondition.UNSAFE, position, forks, lost_vote_with_unique_data(errors)), recovered
+
+
+def _count_unrecorded(gtid_domain: int, position: Position, recovered: str) -> int:
+    gtid = recovered.partition(",")[2]
+    with as_mysql():
+        return count_unrecorded(DATA, gtid_domain, position.seqno, int(gtid.rpartition("-")[2] or 0))
 
 
 def read_members(own: str) -> tuple[str, ...]:

@@ -45,7 +45,7 @@ class DatadirCondition(StrEnum):
 
     SOUND = "sound"
     #: InnoDB can open the datadir, but Galera has marked it unsafe: the server stopped during a schema change or a
-    #: request for a state transfer, or was evicted as inconsistent.
+    #: request for a state transfer, or was evicted as inconsistent. See also :mod:`swarmbook.agent.unrecorded`.
     UNSAFE = "unsafe"
     #: The datadir is empty, incomplete or unreadable.
     NONE = "none"

@@ -210,7 +210,8 @@ class Supervisor:
     def _begin_wait(self) -> None:
         """Read the position of the stopped server's data, and report it with a new ticket."""
         self._settings.configure("")
-        data, self._recovered = datadir.inspect_datadir(self._processes)
+        gtid_domain = int(self._settings.custom_value("wsrep_gtid_domain_id") or 0)
+        data, self._recovered = datadir.inspect_datadir(self._processes, gtid_domain)
         self._state_since = time.monotonic()
         self._has_time_zones = False
         self._report = Report(

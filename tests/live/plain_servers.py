@@ -205,6 +205,16 @@ class Servers:
         self._sh(f"cp -a {_DATA}/servers/{number} {_SHARED}/export; chown -R mysql: {_SHARED}/export")
         subprocess.run(["mv", "-T", self._shared / "export", target], check=True)
 
+    def crash_copy(self, number: int) -> tuple[Path, str]:
+        """Copy an idle node's datadir as a crash would leave it. Return the copy, and InnoDB's position in it."""
+        options = [*_OPTIONS, *self._node_options(number, number), *(f"--{name}" for name in self._servers[number][0])]
+        copy = f"{_SHARED}/crashed"
+        output = self._sh(
+            f"rm -rf {copy}; cp -a {_DATA}/servers/{number} {copy}; "
+            f"mariadbd {shlex.join(options)} --datadir={copy} --socket={copy}/socket --skip-networking --wsrep-recover 2>&1"
+        )
+        return self._shared / "crashed", re.findall(r"Recovered position: (\S+)", output)[-1]
+
     def logs(self) -> str:
         """Return the end of each server's log."""
         return self._sh(f"tail -v -n 40 {_SHARED}/*.log")

@@ -2,12 +2,14 @@
 
 import os
 import re
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 
 from .conftest import until
 from .test_recovery import recover_from
-from .writer import ask
+from .writer import ask, connect
 
 pytestmark = pytest.mark.long
 NODES = ["n1", "n2", "n3"]
@@ -179,6 +181,52 @@ def test_backups_survive_a_recovery_and_a_state_transfer(lab, without_restic):
     restore = ("restore", "--only", "app.before_outage", "--into", "app", "--to", statement["before"])
     lab.book(*restore, "--from", "n3").expect(0)
     assert sql(lab, "SELECT id FROM before_outage") == ["id", "9"]
+
+
+def gtid_positions(lab):
+    return {sql(lab, "SELECT @@gtid_binlog_pos FROM drawn LIMIT 1", "--member", node)[1] for node in NODES}
+
+
+def draw_and_signal(lab, signal, nodes):
+    """Insert the value 1 and draw two more on the writer, and then signal the nodes' servers at once."""
+    sql(lab, "CREATE OR REPLACE SEQUENCE numbers NOCACHE; CREATE OR REPLACE TABLE drawn (id INT PRIMARY KEY)")
+    with closing(connect(lab, NODES[0], WRITER)) as connection, connection.cursor() as cursor:
+        cursor.execute("INSERT INTO drawn VALUES (NEXTVAL(numbers))")
+        for _ in range(2):
+            cursor.execute("DO NEXTVAL(numbers)")
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda node: lab.machine(node).sh(f"pkill -{signal} -x mariadbd"), nodes))
+
+
+def reports_missing_transactions(lab, node):
+    return "InnoDB's position lacks" in lab.machine(node).try_sh(f"docker logs $(docker ps -qf name=galera_{node})")[1]
+
+
+@pytest.mark.parametrize("signal", ["KILL", "TERM"])
+def test_a_member_that_stops_after_nextval_keeps_the_clusters_gtids(lab, signal):
+    lab.ensure_built()
+    writer = lab.book("endpoint", "--json").json["writer"]["member"]
+    reader = next(node for node in NODES if not writer.endswith(node))
+    draw_and_signal(lab, signal, [reader])
+    until(lambda: lab.book("status").code != 0)
+    until(lambda: lab.book("status").code == 0, pause=2)
+    assert reports_missing_transactions(lab, reader) == (signal == "KILL")
+    sql(lab, "INSERT INTO drawn VALUES (NEXTVAL(numbers))")
+    assert len(gtid_positions(lab)) == 1
+    sql(lab, "DROP TABLE drawn")
+    lab.book("restore", "--only", "app.drawn", "--into", "app", "--from", reader).expect(0)
+    assert sql(lab, "SELECT id FROM drawn") == ["id", "1", "4"]
+
+
+def test_members_that_all_crash_after_nextval_continue_after_a_recovery(lab):
+    lab.ensure_built()
+    draw_and_signal(lab, "KILL", NODES)
+    until(lambda: all(reports_missing_transactions(lab, node) for node in NODES), pause=2)
+    until(lambda: "swarmbook recover" in lab.book("status").output, pause=2)
+    lab.book("recover", "--yes").expect(0)
+    sql(lab, "INSERT INTO drawn VALUES (NEXTVAL(numbers))")
+    assert len(gtid_positions(lab)) == 1
+    assert sql(lab, "SELECT id FROM drawn") == ["id", "1", "4"]
 
 
 def test_a_damaged_copy_is_reported_and_another_can_be_used(lab):
