@@ -9,6 +9,7 @@ facts. Ansible and pyinfra are installed into a temporary environment.
 
 import argparse
 import os
+import signal
 import statistics
 import subprocess
 import sys
@@ -20,7 +21,7 @@ import nbformat
 import yaml
 
 from benchmarks.paired import ratio_of
-from tools.lab import Lab, new_lab
+from tools.lab import Lab, interrupt, new_lab
 
 _PEERS = ("ansible-core==2.19.15", "pyinfra==3.10.0")
 #: The highest acceptable ratio of swarmbook's time to each peer's.
@@ -119,6 +120,7 @@ def main() -> None:
     parser.add_argument("--repeat", type=int, default=5)
     parser.add_argument("--only", nargs="+", choices=_TARGETS, default=list(_TARGETS))
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, interrupt)
     with new_lab(len(_NODES)) as lab:
         _run(lab.home, [sys.executable, "-m", "venv", "peers"])
         _run(lab.home, ["peers/bin/pip", "install", *_PEERS])

@@ -7,12 +7,13 @@ Runs with and without the cells that have the tag ``state`` alternate on one lab
 
 import argparse
 import os
+import signal
 import statistics
 from pathlib import Path
 
 import nbformat
 
-from tools.lab import ROOT, new_lab
+from tools.lab import ROOT, interrupt, new_lab
 
 _TARGET = 1.05
 
@@ -30,6 +31,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--repeat", type=int, default=9)
     repeat = max(1, parser.parse_args().repeat)
+    signal.signal(signal.SIGTERM, interrupt)
     seconds: dict[bool, list[float]] = {True: [], False: []}
     with new_lab(3) as lab:
         lab.run()
