@@ -198,15 +198,18 @@ def draw_and_signal(lab, signal, nodes):
         list(pool.map(lambda node: lab.machine(node).sh(f"pkill -{signal} -x mariadbd"), nodes))
 
 
+def writer_node(lab):
+    return lab.book("endpoint", "--json").json["writer"]["member"].removeprefix("galera-")
+
+
 def reports_missing_transactions(lab, node):
     return "InnoDB's position lacks" in lab.machine(node).try_sh(f"docker logs $(docker ps -qf name=galera_{node})")[1]
 
 
-@pytest.mark.parametrize("signal", ["KILL", "TERM"])
+@pytest.mark.parametrize("signal", ["TERM", "KILL"])
 def test_a_member_that_stops_after_nextval_keeps_the_clusters_gtids(lab, signal):
     lab.ensure_built()
-    writer = lab.book("endpoint", "--json").json["writer"]["member"]
-    reader = next(node for node in NODES if not writer.endswith(node))
+    reader = min(set(NODES) - {writer_node(lab)})
     draw_and_signal(lab, signal, [reader])
     until(lambda: lab.book("status").code != 0)
     until(lambda: lab.book("status").code == 0, pause=2)
@@ -214,16 +217,19 @@ def test_a_member_that_stops_after_nextval_keeps_the_clusters_gtids(lab, signal)
     sql(lab, "INSERT INTO drawn VALUES (NEXTVAL(numbers))")
     assert len(gtid_positions(lab)) == 1
     sql(lab, "DROP TABLE drawn")
-    lab.book("restore", "--only", "app.drawn", "--into", "app", "--from", reader).expect(0)
+    # After a clean stop, the reader has logged the two values twice. After a crash, its archive has a gap.
+    copy = ["--from", reader] if signal == "TERM" else []
+    lab.book("restore", "--only", "app.drawn", "--into", "app", *copy).expect(0)
     assert sql(lab, "SELECT id FROM drawn") == ["id", "1", "4"]
 
 
 def test_members_that_all_crash_after_nextval_continue_after_a_recovery(lab):
     lab.ensure_built()
+    writer = writer_node(lab)
     draw_and_signal(lab, "KILL", NODES)
     until(lambda: all(reports_missing_transactions(lab, node) for node in NODES), pause=2)
     until(lambda: "swarmbook recover" in lab.book("status").output, pause=2)
-    lab.book("recover", "--yes").expect(0)
+    recover_from(lab, writer, "LOSE")
     sql(lab, "INSERT INTO drawn VALUES (NEXTVAL(numbers))")
     assert len(gtid_positions(lab)) == 1
     assert sql(lab, "SELECT id FROM drawn") == ["id", "1", "4"]
