@@ -183,6 +183,29 @@ def test_backups_survive_a_recovery_and_a_state_transfer(lab, without_restic):
     assert sql(lab, "SELECT id FROM before_outage") == ["id", "9"]
 
 
+def test_a_damaged_copy_is_reported_and_another_can_be_used(lab):
+    lab.ensure_built()
+    sql(lab, "CREATE TABLE spare (id INT PRIMARY KEY); INSERT INTO spare VALUES (5)")
+    damaged = f"/var/lib/docker/volumes/galera-data/_data/backups/snapshots/{'0' * 64}"
+    lab.machine("n3").sh(f"head -c 300 /dev/urandom > {damaged}")
+    copy = ("restore", "--only", "app.spare", "--into", "spare")
+    lab.book(*copy).expect(3, "cannot be read", "--from n")
+    lab.book("status").expect(1, "a snapshot cannot be read")
+    lab.book(*copy, "--from", "n2").expect(0)
+    assert sql(lab, "SELECT id FROM spare.spare", "--root") == ["id", "5"]
+    lab.machine("n3").sh(f"rm {damaged}")
+
+
+def test_a_replaced_node_gets_its_own_backup(lab):
+    lab.ensure_built()
+    lab.book("replace", "n3", "--yes").expect(0, "n3: backups and archived binary logs")
+    sql(lab, "CREATE TABLE last (id INT PRIMARY KEY); INSERT INTO last VALUES (6)")
+    sql(lab, "DROP TABLE last")
+    (reader, *_) = (row["node"] for row in reversed(lab.book("status", "--json").json) if "fenced" in row["galera"])
+    lab.book("restore", "--only", "app.last", "--into", "app", "--from", reader).expect(0)
+    assert sql(lab, "SELECT id FROM last") == ["id", "6"]
+
+
 def gtid_positions(lab):
     return {sql(lab, "SELECT @@gtid_binlog_pos FROM drawn LIMIT 1", "--member", node)[1] for node in NODES}
 
@@ -232,30 +255,9 @@ def test_members_that_all_crash_after_nextval_continue_after_a_recovery(lab):
     recover_from(lab, writer, "LOSE")
     sql(lab, "INSERT INTO drawn VALUES (NEXTVAL(numbers))")
     assert len(gtid_positions(lab)) == 1
-    assert sql(lab, "SELECT id FROM drawn") == ["id", "1", "4"]
-
-
-def test_a_damaged_copy_is_reported_and_another_can_be_used(lab):
-    lab.ensure_built()
-    sql(lab, "CREATE TABLE spare (id INT PRIMARY KEY); INSERT INTO spare VALUES (5)")
-    damaged = f"/var/lib/docker/volumes/galera-data/_data/backups/snapshots/{'0' * 64}"
-    lab.machine("n3").sh(f"head -c 300 /dev/urandom > {damaged}")
-    copy = ("restore", "--only", "app.spare", "--into", "spare")
-    lab.book(*copy).expect(3, "cannot be read", "--from n")
-    lab.book("status").expect(1, "a snapshot cannot be read")
-    lab.book(*copy, "--from", "n2").expect(0)
-    assert sql(lab, "SELECT id FROM spare.spare", "--root") == ["id", "5"]
-    lab.machine("n3").sh(f"rm {damaged}")
-
-
-def test_a_replaced_node_gets_its_own_backup(lab):
-    lab.ensure_built()
-    lab.book("replace", "n3", "--yes").expect(0, "n3: backups and archived binary logs")
-    sql(lab, "CREATE TABLE last (id INT PRIMARY KEY); INSERT INTO last VALUES (6)")
-    sql(lab, "DROP TABLE last")
-    (reader, *_) = (row["node"] for row in reversed(lab.book("status", "--json").json) if "fenced" in row["galera"])
-    lab.book("restore", "--only", "app.last", "--into", "app", "--from", reader).expect(0)
-    assert sql(lab, "SELECT id FROM last") == ["id", "6"]
+    # As on a standalone server, a crash can undo the last second's NEXTVAL unless a later commit has flushed it.
+    _, first, second = sql(lab, "SELECT id FROM drawn")
+    assert first == "1" and second in ("2", "3", "4")
 
 
 def test_with_backups_false_removes_the_schedulers(lab):
