@@ -97,6 +97,8 @@ def _backup(lab: Lab) -> _Job:
 
 
 def _dropped_table(lab: Lab) -> _Job:
+    # The table is still missing if the last interface does not have this job.
+    _load_dump(lab, "app")
     # Without a new backup, each restore would also replay the earlier ones.
     lab.command("backup")
     _query(lab, "DROP TABLE orders")
