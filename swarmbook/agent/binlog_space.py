@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from swarmbook.agent.client import Client, ServerError
 from swarmbook.agent.log import log
 from swarmbook.agent.paths import DATA, LOGS_PURGED_MARKER
+from swarmbook.agent.unrecorded import binary_logs
 
 _INTERVAL_S = 0.5
 #: How long a purge is reported, in seconds.
@@ -60,8 +61,7 @@ def was_purged_recently() -> bool:
 
 
 def _log_sizes() -> dict[str, int]:
-    files = sorted(DATA.glob("binlog.[0-9]*[0-9]"), key=lambda file: int(file.suffix[1:]))
-    return {file.name: file.stat().st_size for file in files}
+    return {file.name: file.stat().st_size for file in binary_logs(DATA)}
 
 
 def _purge_if_needed(server: Client) -> None:

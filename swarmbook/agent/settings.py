@@ -167,6 +167,11 @@ class Settings:
         )
         return re.sub("[\"']", "", values[-1]) if values else None
 
+    @property
+    def gtid_domain(self) -> int:
+        """The cluster's GTID domain, or 0 without binary logs."""
+        return int(self.custom_value("wsrep_gtid_domain_id") or 0)
+
     def timeouts(self, size: int) -> Timeouts:
         """Return the group timeouts with which a server starts. The agent shortens them once the group is settled."""
         if self.network == "wan":

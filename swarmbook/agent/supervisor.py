@@ -210,8 +210,7 @@ class Supervisor:
     def _begin_wait(self) -> None:
         """Read the position of the stopped server's data, and report it with a new ticket."""
         self._settings.configure("")
-        gtid_domain = int(self._settings.custom_value("wsrep_gtid_domain_id") or 0)
-        data, self._recovered = datadir.inspect_datadir(self._processes, gtid_domain)
+        data, self._recovered = datadir.inspect_datadir(self._processes, self._settings.gtid_domain)
         self._state_since = time.monotonic()
         self._has_time_zones = False
         self._report = Report(
@@ -295,6 +294,9 @@ class Supervisor:
             if action is Action.RESUME and not self._recovered and settings.custom_value("wsrep_gtid_mode") is not None:
                 self._recovered = datadir.recover_position(self._processes)
             gtid = self._recovered.partition(",")[2]
+            if gtid == "0-0-0":
+                # InnoDB had only prepared its last transaction. The server takes the number from its binary log.
+                gtid = f"{settings.gtid_domain}-0-0"
             extra_lines.append(f"wsrep_start_position = {data.position}{gtid and f',{gtid}'}")
             if gtid and action is Action.RESUME:
                 # Set the GTID domain explicitly. A server that neither bootstraps nor has a donor would use domain 0

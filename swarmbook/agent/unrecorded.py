@@ -63,6 +63,12 @@ def _commits(log: Path) -> Iterator[_Commit]:
             yield _Commit(domain, number, None)
 
 
+def binary_logs(folder: Path) -> list[Path]:
+    """Return a datadir's binary logs, oldest first."""
+    logs = (file for file in folder.glob("binlog.*") if file.stem == "binlog" and file.suffix[1:].isdecimal())
+    return sorted(logs, key=lambda log: int(log.suffix[1:]))
+
+
 def count_unrecorded(folder: Path, domain: int, seqno: int, number: int) -> int:
     """Return how many of the cluster's transactions follow InnoDB's position in a datadir's binary logs.
 
@@ -72,7 +78,7 @@ def count_unrecorded(folder: Path, domain: int, seqno: int, number: int) -> int:
         number: The number of the GTID at that position. It is 0 if InnoDB had only prepared its last transaction.
     """
     count = 0
-    for log in sorted(folder.glob("binlog.*[0-9]"), key=lambda log: int(log.suffix[1:]), reverse=True):
+    for log in reversed(binary_logs(folder)):
         for commit in reversed(list(_commits(log))):
             if commit.seqno is not None and commit.seqno <= seqno:
                 return count

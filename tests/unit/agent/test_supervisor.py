@@ -33,6 +33,7 @@ class Member:
         self.root = folder / "var/lib/galera"
         self.disk = self.server = None
         self.peers, self.killed = [], []
+        self.config = ""
         self.write({"members": "a b c"})
 
     def write(self, files):
@@ -45,7 +46,7 @@ class Member:
         self.peers, self.rounds, self.server = list(others), rounds, None
         datadir.prepare()
         supervisor.STARTING_MARKER.write_text("")
-        own = settings.Settings("c", "a", "peers", "10.0.0.0/24", "", "", "lan", 1, 300, "token", "10.0.0.1", Path(), "", "")  # fmt: skip
+        own = settings.Settings("c", "a", "peers", "10.0.0.0/24", "", "", "lan", 1, 300, "token", "10.0.0.1", Path(), self.config, "")  # fmt: skip
         with contextlib.suppress(StopRequested):
             supervisor.Supervisor(own, self).run()
         return SimpleNamespace(**json.loads(supervisor.REPORT_FILE.read_text()))
@@ -330,3 +331,32 @@ def test_the_data_is_left_alone_until_the_previous_server_has_stopped(member, lo
         previous.communicate(b"\n")
     member.boot()
     assert not (datadir.DATA / "sst_in_progress").exists()
+
+
+WITH_GTIDS = "wsrep_gtid_mode=ON\nwsrep_gtid_domain_id=7\n"
+
+
+@pytest.mark.parametrize(("recovered", "gtid"), [("7-7-5", "7-7-5"), ("0-0-0", "7-0-0")])
+def test_a_member_resumes_in_the_clusters_gtid_domain(member, recovered, gtid):
+    member.config = WITH_GTIDS
+    member.write(data(f"9,{recovered}") | {"members": "a b"})
+    sound = DatadirState(DatadirCondition.SOUND, Position(OLD, 9))
+    peer = Report("b", State.WAITING, NEW, members=("a", "b"), data=sound, address="10.0.0.2")
+    assert member.boot(peer).state == "resuming"
+    assert f"wsrep_start_position = {OLD}:9,{gtid}" in paths.CONFIG.read_text()
+    assert (paths.RUN / "begin.sql").read_text() == "SET GLOBAL wsrep_gtid_domain_id = 7;\n"
+
+
+@pytest.mark.parametrize(("files", "seqno"), [({}, 12), ({"reached": f"{OLD}:2"}, 9), ({"reached": f"{OLD}:10"}, 10)])
+def test_unrecorded_transactions_count_unless_the_member_was_joining(member, monkeypatch, files, seqno):
+    monkeypatch.setattr(datadir, "count_unrecorded", lambda *_: 3)
+    member.config = WITH_GTIDS
+    member.write(data("9,7-7-5") | files)
+    report = member.boot()
+    assert (report.condition, report.position) == ("unsafe", f"{OLD}:{seqno}")
+
+
+def test_a_copy_of_a_binary_log_does_not_prevent_a_start(member):
+    member.config = WITH_GTIDS
+    member.write(data("9,7-7-5") | {"data/binlog.000001.bz2": "", "data/binlog.index": "", "data/binlog.000001": ""})
+    assert member.boot().condition == "sound"
