@@ -178,9 +178,9 @@ def inspect_datadir(processes: Processes, gtid_domain: int) -> tuple[DatadirStat
     if unrecorded := gtid_domain and _count_unrecorded(gtid_domain, position, recovered):
         log(f"InnoDB's position lacks the last {unrecorded} transactions, so Galera cannot continue from it")
         seqno = position.seqno + unrecorded
-        if (reached := read_position(read(POSITION_BEFORE_TRANSFER))) is not None:
+        if (earlier := read_position(read(POSITION_BEFORE_TRANSFER))) is not None:
             # A joining member defers its flushes, so InnoDB may have lost the transactions in its binary log.
-            seqno = max(position.seqno, reached.seqno) if reached.uuid == position.uuid else position.seqno
+            seqno = max(position.seqno, earlier.seqno) if earlier.uuid == position.uuid else position.seqno
         position = Position(position.uuid, seqno)
     elif position.uuid == saved.uuid:
         return DatadirState(DatadirCondition.SOUND, position, forks), recovered
