@@ -5,6 +5,7 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
+import pymysql
 import pytest
 
 from .conftest import until
@@ -258,6 +259,28 @@ def test_members_that_all_crash_after_nextval_continue_after_a_recovery(lab):
     # As on a standalone server, a crash can undo the last second's NEXTVAL unless a later commit has flushed it.
     _, first, second = sql(lab, "SELECT id FROM drawn")
     assert first == "1" and second in ("2", "3", "4")
+
+
+def test_members_that_all_crash_during_writes_keep_the_clusters_gtid_domain(lab):
+    lab.ensure_built()
+    sql(lab, "CREATE OR REPLACE TABLE drawn (id SERIAL PRIMARY KEY)")
+    with closing(connect(lab, NODES[0], WRITER)) as connection, ThreadPoolExecutor() as pool:
+        cursor = connection.cursor()
+        for _ in range(20):
+            cursor.execute("INSERT INTO drawn () VALUES ()")
+        kills = [pool.submit(lab.machine(node).sh, "pkill -KILL -x mariadbd") for node in NODES]
+        with pytest.raises(pymysql.MySQLError):
+            while True:
+                cursor.execute("INSERT INTO drawn () VALUES ()")
+    for kill in kills:
+        kill.result()
+    until(lambda: lab.book("status").code == 0, pause=2)
+    member = "docker exec $(docker ps -qf name=galera_{}) cat /run/galera/recover.log"
+    assert any(",0-0-0" in lab.machine(node).sh(member.format(node)) for node in NODES), "no commit was only prepared"
+    sql(lab, "INSERT INTO drawn () VALUES ()")
+    (position,) = gtid_positions(lab)
+    _, domain = sql(lab, "SELECT @@server_id")
+    assert re.fullmatch(rf"{domain}-{domain}-\d+", position)
 
 
 def test_with_backups_false_removes_the_schedulers(lab):
