@@ -37,6 +37,7 @@ ssl_cert = /etc/mysql/cert.pem
 ssl_key = /etc/mysql/key.pem
 require_secure_transport = ON
 wsrep_on = ON
+wsrep_sync_wait = {sync_wait}
 wsrep_provider = /usr/lib/galera/libgalera_smm.so
 wsrep_provider_options = "socket.ssl_ca=/etc/mysql/ca.pem;socket.ssl_cert=/etc/mysql/cert.pem;socket.ssl_key=/etc/mysql/key.pem"
 wsrep_cluster_address = gcomm://{peers}
@@ -62,17 +63,18 @@ def _proxy_config(book: Book) -> str:
 
 
 def install_stock_cluster(book: Book) -> None:
-    """Start a cluster with the same durability, TLS, memory and application account as the book's."""
+    """Start a cluster with the same durability, current reads, TLS, memory and application account as the book's."""
     addresses = {node.name: node.private_address for node in book.nodes}
     authority = book.authority(Purpose.DATABASE)
     leaf = authority.sign("stock", list(addresses.values()), KeyUsage.PEER, timedelta(days=1))
-    settings = book.sql("SELECT @@innodb_buffer_pool_size buffer_pool").iloc[0]
+    settings = book.sql("SELECT @@innodb_buffer_pool_size buffer_pool, @@GLOBAL.wsrep_sync_wait sync_wait").iloc[0]
 
     def install(host: Host) -> None:
         host.run(sh("apt-get update -q && apt-get install -qy e2fsprogs"), timeout_s=_INSTALL_TIMEOUT_S)
         host.run(_INSTALL, timeout_s=_INSTALL_TIMEOUT_S)
         config = _SERVER_CONFIG.format(
             port=SERVER_PORT,
+            sync_wait=settings.sync_wait,
             peers=",".join(addresses.values()),
             node=host.name,
             address=addresses[host.name],
