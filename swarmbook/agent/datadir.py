@@ -177,11 +177,7 @@ def inspect_datadir(processes: Processes, gtid_domain: int) -> tuple[DatadirStat
         return DatadirState(DatadirCondition.NONE, None, forks, irreplaceable=True), ""
     if unrecorded := gtid_domain and _count_unrecorded(gtid_domain, position, recovered):
         log(f"InnoDB's position lacks the last {unrecorded} transactions, so Galera cannot continue from it")
-        seqno = position.seqno + unrecorded
-        if (earlier := read_position(read(POSITION_BEFORE_TRANSFER))) is not None:
-            # A joining member defers its flushes, so InnoDB may have lost the transactions in its binary log.
-            seqno = max(position.seqno, earlier.seqno) if earlier.uuid == position.uuid else position.seqno
-        position = Position(position.uuid, seqno)
+        position = _with_unrecorded(position, unrecorded)
     elif position.uuid == saved.uuid:
         return DatadirState(DatadirCondition.SOUND, position, forks), recovered
     with as_mysql():
@@ -195,6 +191,16 @@ def _count_unrecorded(gtid_domain: int, position: Position, recovered: str) -> i
     gtid = recovered.partition(",")[2]
     with as_mysql():
         return count_unrecorded(DATA, gtid_domain, position.seqno, int(gtid.rpartition("-")[2] or 0))
+
+
+def _with_unrecorded(position: Position, count: int) -> Position:
+    before_joining = read_position(read(POSITION_BEFORE_TRANSFER))
+    if before_joining is None:
+        return Position(position.uuid, position.seqno + count)
+    # A joining member defers its flushes, so InnoDB may have lost the transactions in its binary log.
+    if before_joining.uuid == position.uuid and before_joining.seqno > position.seqno:
+        return before_joining
+    return position
 
 
 def read_members(own: str) -> tuple[str, ...]:
