@@ -387,6 +387,19 @@ def test_a_killed_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[
 
 
 @pytest.mark.long
+def test_sql_waits_for_the_end_of_a_failover(lab):
+    lab.ensure_built()
+    first = writer(lab)
+    lab.machine(first).sh("pkill -STOP -x mariadbd")
+    try:
+        done = lab.swarmbook("sql", lab.file(), input="SELECT @@wsrep_node_name, @@read_only;").expect(0)
+    finally:
+        lab.machine(first).try_sh("pkill -CONT -x mariadbd")
+    name, read_only = done.out.split()[-2:]
+    assert name != f"galera-{first}" and read_only in ("0", "OFF")
+
+
+@pytest.mark.long
 def test_a_writer_hands_over_when_it_is_stopped(lab: Lab, load: Callable[[], Load]) -> None:
     lab.ensure_built()
     first = writer(lab)

@@ -65,6 +65,7 @@ class AgentStatus:
         has_corrections: The member is not a stock server.
         logs_purged: Binary logs were purged in the last hour to free the disk.
         outdated: The member was in the primary component at the agent's last poll, which is too old to give a role.
+        may_have_quorum: The member was in the primary component at the last poll, or it runs and did not respond.
     """
 
     container: str
@@ -87,6 +88,7 @@ class AgentStatus:
     has_corrections: bool = True
     logs_purged: bool = False
     outdated: bool = False
+    may_have_quorum: bool = False
 
     @property
     def role(self) -> str:
@@ -107,6 +109,10 @@ _REQUEST = sh(r"exec 3<>/dev/tcp/127.0.0.1/@{port} && printf 'GET / HTTP/1.0\r\n
 _RESPONSE_TIMEOUT_S = 3
 #: An agent's own timeout for a query. By then, it has either polled its member or reports it as unresponsive.
 _POLL_TIMEOUT_S = 5
+#: The longest wait for members with a quorum to elect a writer, or for a busy writer to respond.
+_WRITER_TIMEOUT_S = 60
+#: An agent's reason for a poll that failed because the server has not started.
+_NOT_LISTENING = "the server is not listening yet"
 
 
 def agent_request() -> Script:
@@ -154,6 +160,7 @@ def parse_agent_status(facts: Facts) -> AgentStatus | None:
         has_corrections=data.get("corrections") is not False,
         logs_purged=data.get("logs_purged") is True,
         outdated=data.get("primary") is True and data.get("fresh") is False,
+        may_have_quorum=data.get("primary") is True or data.get("why", "") not in ("", _NOT_LISTENING),
     )
 
 
@@ -246,17 +253,28 @@ def find_writer(book: Book, *, skip_unreachable: bool = False) -> tuple[str, Map
     """Return the writer's node and the status of each agent that responds.
 
     Without the endpoint, every member accepts writes, and the first Synced one is used.
+    While the members may have a quorum, this waits for a failover to end, or for a busy writer to respond.
 
     Raises:
         WorldError: No member accepts writes.
     """
-    agents = ask_agents(book, require_all=False, await_writer=True, skip_unreachable=skip_unreachable)
-    elected = any(agent.term for agent in agents.values())
-    if elected and not writer_among(book.params, agents):
-        # The members may have replaced the writer while its agent was awaited.
-        agents = ask_agents(book, require_all=False, skip_unreachable=skip_unreachable)
-    synced = (node for node, agent in agents.items() if agent.reader)
-    if node := writer_among(book.params, agents) if elected else next(synced, ""):
+    node = ""
+    agents: Mapping[str, AgentStatus] = {}
+
+    def is_settled() -> tuple[bool, None]:
+        nonlocal node, agents
+        agents = ask_agents(book, require_all=False, await_writer=True, skip_unreachable=skip_unreachable)
+        if any(agent.term for agent in agents.values()):
+            node = writer_among(book.params, agents)
+        else:
+            node = next((name for name, agent in agents.items() if agent.reader), "")
+        serves = bool(node) and agents[node].role != "neither"
+        return serves or not any(agent.may_have_quorum for agent in agents.values()), None
+
+    with contextlib.suppress(WaitTimeout):
+        timeout_s = min(_WRITER_TIMEOUT_S, book.params.wait_timeout)
+        wait_for("a member accepts writes", is_settled, timeout_s=timeout_s, works=True)
+    if node:
         return node, agents
     raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
 

@@ -1,12 +1,16 @@
 """A slow member agent is asked again before it is reported as missing."""
 
+import threading
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
+from swarmbook.agent.publisher import Publisher
+from swarmbook.agent.stalls import Progress
+from swarmbook.agent.status import Status
 from swarmbook.base.codes import Code
-from swarmbook.components.galera.agents import AgentStatus, ask_agents, find_writer, serving_writer
+from swarmbook.components.galera.agents import AgentStatus, ask_agents, find_writer, parse_agent_status, serving_writer
 from swarmbook.params import Params
 from swarmbook.testing.errors import raises
 from tests.unit.doubles import Fleet, Host
@@ -47,7 +51,7 @@ def test_a_slow_writer_is_found_without_waiting_for_a_slow_reader():
 
 
 def test_a_writer_that_is_elected_while_the_previous_one_hangs_is_found():
-    before = AgentStatus("0123456789ab", reader=True, term=2, writer_is="galera-sw1")
+    before = AgentStatus("0123456789ab", reader=True, term=2, writer_is="galera-sw1", may_have_quorum=True)
     after = AgentStatus("0123456789ab", writer=True, reader=True, term=3, writer_is="galera-sw2")
     assert find_writer(book_of(sw1=[None], sw2=[before, after])) == ("sw2", {"sw2": after})
 
@@ -58,3 +62,38 @@ def test_a_writer_whose_agent_polls_late_is_found():
     assert serving_writer(book_of(sw1=[late, late, writer])) == "sw1"
     with raises(Code.MEMBER_DOWN):
         serving_writer(book_of(sw1=[late, replace(late, outdated=False)]))
+
+
+def reported(**status):
+    """Return what the control host reads from an agent that has just published this status."""
+    publisher = Publisher(
+        cluster="galera",
+        name="galera-sw1",
+        network="lan",
+        stop=threading.Event(),
+        progress=lambda: Progress("galera-sw1"),
+        test_disk=print,
+    )
+    publisher.status = Status(observed_at=float("inf"), **status)
+    return parse_agent_status({"container": ["0123456789ab"], "says": [publisher.answer("/")[1]]})
+
+
+def test_a_writer_is_awaited_while_no_member_responds_to_its_agent():
+    busy = reported(why="the query timed out")
+    writer = reported(writer=200, reader=200, primary=True, term=2, writer_name="galera-sw1")
+    assert serving_writer(book_of(sw1=[busy, busy, writer], sw2=[busy])) == "sw1"
+
+
+def test_the_end_of_a_failover_is_awaited():
+    dead = reported(why="the server is not listening yet")
+    before = reported(reader=200, primary=True, term=2, writer_name="galera-sw1")
+    after = reported(writer=200, reader=200, primary=True, term=3, writer_name="galera-sw2")
+    assert serving_writer(book_of(sw1=[dead], sw2=[before, before, after])) == "sw2"
+
+
+def test_members_without_a_quorum_are_not_awaited():
+    alone = reported(component="non-Primary", term=2, writer_name="galera-sw1")
+    book = book_of(sw1=[alone], sw2=[reported(why="the server is not listening yet")])
+    with raises(Code.MEMBER_DOWN):
+        serving_writer(book)
+    assert len(book.fleet["sw1"].asked) == 1
