@@ -509,6 +509,18 @@ class Lab:
                 api.remove_network(entry["Id"])
 
 
+def set_cpu_weight_of_containers(sessions: int) -> None:
+    """Give the containers of the tests' own engine as much CPU time as this many sessions get.
+
+    With cgroup v1 and no systemd, all containers together count as one session. Each of the other tests' kernels and
+    servers is a session too, so they would starve a lab until its members stop responding.
+    """
+    cgroup = Path("/sys/fs/cgroup/cpu/docker")
+    with contextlib.suppress(OSError):
+        cgroup.mkdir(exist_ok=True)
+        (cgroup / "cpu.shares").write_text(str(1024 * sessions))
+
+
 @pytest.fixture(scope="session")
 def docker_engine() -> Iterator[Any]:
     """The local Docker Engine. If none is running, swarmbook starts one, and stops it after the tests."""
@@ -547,6 +559,7 @@ def docker_engine() -> Iterator[Any]:
             found = client()
         except DockerException, OSError:
             call_host_engine("ensure_engine")
+            set_cpu_weight_of_containers(4)
             start.write("ours")
             start.flush()
             found = client()
@@ -558,6 +571,7 @@ def docker_engine() -> Iterator[Any]:
             start.seek(0)
             if start.read():
                 start.truncate(0)
+                set_cpu_weight_of_containers(1)
                 call_host_engine("stop_own_engine")
 
 
