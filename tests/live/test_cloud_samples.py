@@ -92,6 +92,7 @@ def cancel_ec2(lab, cloud):
     assert cloud.resources() == [] and cloud.machines.all() == [] and not lab.folder.exists()
 
 
+@pytest.mark.long
 def test_the_ec2_sample_builds_and_cancels_a_single_node_cluster(ec2):
     lab, cloud = ec2
     lab.params |= {"nodes": ["sw1"], "swarm_managers": 1}

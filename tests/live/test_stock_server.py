@@ -149,6 +149,7 @@ def test_deadlocked_readers_are_named_and_restarted(lab):
     assert container(lab, node) == before
 
 
+@pytest.mark.long
 def test_the_corrections_are_switched_on_under_writes(lab):
     lab.params["mariadb_corrections"] = True
     with written(lab, NODES, NODES, at=WRITER, pause=0.05):
