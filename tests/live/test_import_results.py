@@ -89,6 +89,18 @@ def test_a_file_that_is_planned_without_its_rows_is_still_checked_and_compared(c
         assert app(cluster, "SHOW TABLES") == []
 
 
+@pytest.mark.parametrize("target", ["t", "namesake.t"])
+def test_a_large_file_is_imported_beside_a_table_of_the_same_name(cluster, target):
+    table = "t (id INT PRIMARY KEY, filler TEXT)"
+    root(cluster, f"CREATE OR REPLACE DATABASE namesake; CREATE TABLE namesake.{table}")
+    rows = "".join(f"INSERT INTO {target} VALUES ({number}, '{'x' * 60000}');\n" for number in range(200))
+    assert len(rows) > staging._PREVIEWED_BYTES
+    load(cluster, f"CREATE TABLE {table};\n{rows}", "--yes").expect(0)
+    counts = root(cluster, "SELECT COUNT(*) FROM app.t UNION ALL SELECT COUNT(*) FROM namesake.t").split()
+    assert counts == (["200", "0"] if target == "t" else ["0", "200"])
+    root(cluster, "DROP DATABASE namesake")
+
+
 @pytest.mark.parametrize(
     "change",
     [

@@ -20,7 +20,7 @@ from swarmbook.components.sql.schema import (
     user_databases,
 )
 from swarmbook.components.sql.server import Server
-from swarmbook.components.sql.statements import STRING, names_in, quote, substitute
+from swarmbook.components.sql.statements import STRING, names_in, qualified_names, quote, substitute
 from swarmbook.components.sql.target import Target
 from swarmbook.phases.migrate.data_warnings import DataWarnings
 from swarmbook.phases.migrate.dump import EDIT_FILE, DumpContents, read_dump
@@ -232,12 +232,25 @@ def _preview_statements(file: ImportFile, before: _Schema) -> Iterable[LoadState
     may_depend_on_rows = (
         outline.unsupported
         or outline.previous_result
-        or before.definitions
+        or _may_reach(file, before.definitions)
         or any(map(_may_store_a_local_time, definitions))
     )
     if file.contents.size < _PREVIEWED_BYTES or may_depend_on_rows:
         return file.statements()
     return [*file.settings, *definitions]
+
+
+def _may_reach(file: ImportFile, existing: Definitions) -> bool:
+    """Tell whether an existing object is in a database that the file uses, or refers to such a database."""
+    used = {file.database, *file.contents.databases}
+    for entry in file.contents.outline.statements:
+        used.update([entry.database, *names_in(entry.statement.text)])
+    used = {name.lower() for name in used}
+    for item, definition in existing.items():
+        qualifiers = (word.qualifier for word in qualified_names(definition.sql) if word.qualifier)
+        if any(name.lower() in used for name in (item.database, *qualifiers)):
+            return True
+    return False
 
 
 def _may_store_a_local_time(entry: LoadStatement) -> bool:
