@@ -559,7 +559,7 @@ def docker_engine() -> Iterator[Any]:
             found = client()
         except DockerException, OSError:
             call_host_engine("ensure_engine")
-            set_cpu_weight_of_containers(4)
+            set_cpu_weight_of_containers(3)
             start.write("ours")
             start.flush()
             found = client()
