@@ -249,11 +249,16 @@ def _writer_name(agents: Mapping[str, AgentStatus]) -> str:
     return newest.writer_is if newest.term else ""
 
 
+def _holds_role(elected: AgentStatus) -> bool:
+    """Tell whether the elected member accepts writes, or serves as a standby's read-only writer."""
+    return elected.role != "neither" if elected.follows else elected.writer
+
+
 def find_writer(book: Book, *, skip_unreachable: bool = False) -> tuple[str, Mapping[str, AgentStatus]]:
     """Return the writer's node and the status of each agent that responds.
 
     Without the endpoint, every member accepts writes, and the first Synced one is used.
-    While the members may have a quorum, this waits for a failover to end, or for a busy writer to respond.
+    While the members may have a quorum, this waits for a change of writer to end, or for a busy writer to respond.
 
     Raises:
         WorldError: No member accepts writes.
@@ -266,14 +271,17 @@ def find_writer(book: Book, *, skip_unreachable: bool = False) -> tuple[str, Map
         agents = ask_agents(book, require_all=False, await_writer=True, skip_unreachable=skip_unreachable)
         if any(agent.term for agent in agents.values()):
             node = writer_among(book.params, agents)
+            serves = bool(node) and _holds_role(agents[node])
         else:
             node = next((name for name, agent in agents.items() if agent.reader), "")
-        serves = bool(node) and agents[node].role != "neither"
+            serves = bool(node)
         return serves or not any(agent.may_have_quorum for agent in agents.values()), None
 
-    with contextlib.suppress(WaitTimeout):
-        timeout_s = min(_WRITER_TIMEOUT_S, book.params.wait_timeout)
-        wait_for("a member accepts writes", is_settled, timeout_s=timeout_s, works=True)
+    # The first round is outside the time limit, because it may spend all of that on a writer that hangs.
+    if not is_settled()[0]:
+        with contextlib.suppress(WaitTimeout):
+            timeout_s = min(_WRITER_TIMEOUT_S, book.params.wait_timeout)
+            wait_for("a member accepts writes", is_settled, timeout_s=timeout_s, works=True)
     if node:
         return node, agents
     raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)

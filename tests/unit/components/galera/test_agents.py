@@ -91,6 +91,19 @@ def test_the_end_of_a_failover_is_awaited():
     assert serving_writer(book_of(sw1=[dead], sw2=[before, before, after])) == "sw2"
 
 
+def test_the_end_of_a_switchover_is_awaited():
+    leaving = reported(writer=404, reader=200, primary=True, term=2, writer_name="galera-sw1")
+    reader = reported(reader=200, primary=True, term=3, writer_name="galera-sw2")
+    writer = replace(reader, writer=True)
+    assert find_writer(book_of(sw1=[leaving, reader], sw2=[leaving, reader, writer]))[1]["sw2"] == writer
+
+
+def test_the_read_only_writer_of_a_standby_is_not_awaited():
+    book = book_of(sw1=[reported(reader=200, primary=True, term=2, writer_name="galera-sw1", follows="source")])
+    assert serving_writer(book) == "sw1"
+    assert len(book.fleet["sw1"].asked) == 1
+
+
 def test_members_without_a_quorum_are_not_awaited():
     alone = reported(component="non-Primary", term=2, writer_name="galera-sw1")
     book = book_of(sw1=[alone], sw2=[reported(why="the server is not listening yet")])
