@@ -102,6 +102,24 @@ def test_a_large_file_is_imported_beside_a_table_of_the_same_name(cluster, targe
 
 
 @pytest.mark.parametrize(
+    "last, count",
+    [
+        ("INSERT INTO t (id) SELECT id FROM namesake.t", 201),
+        ("INSERT INTO t (id) SELECT id FROM namesake.other", 201),
+        ("CREATE TABLE child (id INT PRIMARY KEY REFERENCES t (id)); INSERT IGNORE INTO child VALUES (1), (999)", 200),
+    ],
+)
+def test_the_last_statement_of_a_large_file_may_read_another_database_or_skip_a_row(cluster, last, count):
+    root(cluster, "CREATE OR REPLACE DATABASE namesake")
+    for name in ("t", "other"):
+        root(cluster, f"CREATE TABLE namesake.{name} (id INT PRIMARY KEY); INSERT INTO namesake.{name} VALUES (500)")
+    rows = "".join(f"INSERT INTO t VALUES ({number}, '{'x' * 60000}');\n" for number in range(200))
+    load(cluster, f"CREATE TABLE t (id INT PRIMARY KEY, filler TEXT);\n{rows}{last};", "--yes").expect(0)
+    assert everywhere(cluster, "SELECT COUNT(*) FROM t") == str(count)
+    root(cluster, "DROP DATABASE namesake")
+
+
+@pytest.mark.parametrize(
     "change",
     [
         "INSERT INTO t VALUES (2, '🙂'); INSERT INTO t VALUES (3, 'a');",

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from swarmbook.components.sql.rewrite import ID_VARIABLES
 from swarmbook.components.sql.schema import OLD_END_OF_TIME
 from swarmbook.components.sql.splitting import UnclearScript
-from swarmbook.components.sql.statements import DEFINER, STRING, TABLE, Statement, assignments, substitute
+from swarmbook.components.sql.statements import DEFINER, STRING, TABLE, Statement, assignments, names_in, substitute
 from swarmbook.components.sql.transactions import Transactions, begins_or_commits, previous_result_in
 from swarmbook.phases.migrate.load import LoadStatement
 
@@ -147,7 +147,10 @@ class Outline:
         sets_user_variable = statement.match(r"SET @\w") and "@@" not in statement.code
         if insert := statement.match(rf"((?:INSERT|REPLACE) (?:IGNORE |DELAYED )*INTO {TABLE})\s*(\(|VALUES?\b)"):
             shape = insert[1]
-            if len(statement.data) > _MAX_REHEARSED_BYTES and not statement.match(r".*\bSELECT\b"):
+            if b"select" in statement.data.lower() and statement.has_word("SELECT"):
+                # Each query may read other tables.
+                shape += str(sorted({name for name in names_in(statement.text) if not name[:1].isdigit()}))
+            elif len(statement.data) > _MAX_REHEARSED_BYTES:
                 entry = replace(entry, statement=statement.with_text(f"{shape} VALUES ()"))
         elif statement.changes_rows or statement.match(_QUERIES) or sets_user_variable:
             shape = substitute(rf"{STRING}|\b\d+\b", "0", statement.code)

@@ -291,6 +291,7 @@ def stage(target: Target, file: ImportFile, *, is_preview: bool = False) -> Iter
         changed = before.changed_in(after)
         # InnoDB reads the parent of a foreign key without a lock that the log would show.
         lacks_parent = any(code == MISSING_PARENT for code, _ in outcome.warnings)
+        lacks_parent = lacks_parent and _may_reach(file, before.definitions)
         for item in before.definitions:
             if (item in changed or outcome.has_used(item) or lacks_parent) and _holds_data(target, file, item):
                 raise NeedsDirectLoad(f"the file uses {item}, which holds data")
