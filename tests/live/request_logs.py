@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 from dataclasses import dataclass
+from itertools import pairwise
 
 #: A folder of the member's volume that its server can write, and that outlives a restart and a restore.
 GENERAL_LOG = "commit-index/general"
@@ -38,11 +39,12 @@ def words_of(sql):
 
 
 def words_of_shell(script):
-    """Return the words of any SQL that a shell script has as an argument."""
+    """Return the words of any SQL that a shell script has as an argument, also within `sh -c`."""
     try:
-        return " ".join(map(words_of, shlex.split(script)))
+        arguments = ["", *shlex.split(script)]
     except ValueError:
         return ""
+    return " ".join(words_of_shell(text) if before == "-c" else words_of(text) for before, text in pairwise(arguments))
 
 
 def start_logging(machine):
