@@ -21,6 +21,7 @@ _MAX_COLLECTIONS = 3
 _COLLECTIONS: dict[str, int] = {}
 
 _LOGS_SCRIPT = f"""timeout 10 docker ps -a --format '{{{{.Names}}}}  {{{{.Status}}}}'
+timeout 10 journalctl -u docker -o cat | grep -E -A 14 '^(panic|fatal error)|Main process exited' | head -n 60
 for c in $(timeout 10 docker ps -aq --filter label=com.docker.swarm.service.name --filter volume=/var/lib/galera); do
   echo "== $(docker inspect --format '{{{{.Name}}}} {{{{.State.Status}}}}, exit {{{{.State.ExitCode}}}}, {{{{with .State.Health}}}}{{{{.Status}}}}, {{{{.FailingStreak}}}} failures in a row{{{{end}}}}' $c)"
   timeout 10 docker logs -t --tail {_SAVED_LINES} $c 2>&1
