@@ -91,9 +91,10 @@ def sysbench(lab: Lab, folder: Path) -> Iterator[Callable[..., str]]:
 
     def run_sysbench(script: str, verb: str) -> str:
         # sysbench does not read a script's own options from the configuration file.
-        return run(
-            "sysbench", f"--config-file={file}", "--tables=2", f"--table-size={ROWS // 2}", script, verb, cwd=folder
-        )
+        arguments = [f"--config-file={file}", "--tables=2", f"--table-size={ROWS // 2}", script, verb]
+        output = run("sysbench", *arguments, cwd=folder, env={"LIBMYSQL_PLUGINS": "client_ed25519"})
+        assert "FATAL" not in output  # `prepare` exits with 0 after a thread has failed
+        return output
 
     run_sysbench("oltp_read_write", "prepare")
     try:
