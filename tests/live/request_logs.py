@@ -4,7 +4,6 @@ import json
 import re
 import shlex
 from dataclasses import dataclass
-from itertools import pairwise
 
 #: A folder of the member's volume that its server can write, and that outlives a restart and a restore.
 GENERAL_LOG = "commit-index/general"
@@ -22,14 +21,15 @@ _CHANGE = re.compile(
 _CONSUL_REQUEST = re.compile(r'Request finished: method=(\w+) url="?/v1/([^?" ]+)\S* from=([\d.]+)')
 
 
-@dataclass(frozen=True)
+@dataclass
 class Statement:
     node: str
     text: str
+    prepared: str = ""  # the statement that EXECUTE IMMEDIATE has run
 
     @property
     def is_change(self):
-        return bool(_CHANGE.match(self.text))
+        return bool(_CHANGE.match(self.text)) and not re.match(r"SELECT JSON_ARRAY\(|DO 0$", self.prepared)
 
 
 def words_of(sql):
@@ -39,12 +39,11 @@ def words_of(sql):
 
 
 def words_of_shell(script):
-    """Return the words of any SQL that a shell script has as an argument, also within `sh -c`."""
+    """Return the words of any SQL that a shell script has as an argument."""
     try:
-        arguments = ["", *shlex.split(script)]
+        return " ".join(map(words_of, shlex.split(script)))
     except ValueError:
         return ""
-    return " ".join(words_of_shell(text) if before == "-c" else words_of(text) for before, text in pairwise(arguments))
 
 
 def start_logging(machine):
@@ -62,12 +61,17 @@ def statements(machine, node):
     _, *fields = _LOG_ENTRY.split(log)
     users = {}
     sent = []
+    executing = {}
     for connection, command, text in zip(fields[::3], fields[1::3], fields[2::3]):
         if command == "Connect":
             users[connection] = text.partition("@")[0]
         elif command == "Query" and users.get(connection) in _CONTROL_HOST_USERS and text.strip() != _HEALTH_CHECK:
             # A restarted server begins its log with a header.
             sent.append(Statement(node, re.split(r"\n\S*mariadbd, Version: ", text)[0].strip()))
+            if text.startswith("EXECUTE IMMEDIATE"):
+                executing[connection] = len(sent) - 1
+        elif command == "Prepare" and connection in executing:
+            sent[executing.pop(connection)].prepared = text.strip()
     return sent
 
 
