@@ -132,7 +132,7 @@ def test_the_consul_image_has_its_licence(docker_engine):
     [
         ("true", ""),
         ("rm /usr/lib/mysql/plugin/prefer_innodb.so", "prefer_innodb"),
-        ("sed -i s/MyISAM/MyOTHR/ /usr/lib/mysql/plugin/prefer_innodb.so", "ENGINE=MyISAM created MyISAM"),
+        ("sed -i s/MyISAM/MyOTHR/ /usr/lib/mysql/plugin/prefer_innodb.so", "Use ENGINE=InnoDB"),
         ("sed -i /GALERA_STAY_S/d /usr/bin/wsrep_sst_mariabackup", "GALERA_STAY_S"),
         ("rm /usr/lib/galera/safe_tls_shutdown.so", "safe_tls_shutdown"),
         ("sed -i 's/socat -b 65536/socat/; s/[*]retry=[*])/never)/' /usr/bin/wsrep_sst_mariabackup", ""),
