@@ -15,7 +15,7 @@ from .advised_client import AdvisedClient
 from .conftest import environment, program, until
 from .interruptions import follow_advice, interrupt_and_finish, planned_points
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 NODES = ["a1", "a2", "a3"]
 EXTRA = "a4"
 WRITER = 3307

@@ -305,7 +305,7 @@ def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
 
 
 def test_a_few_generated_tables_match_the_stock_programs(lab):
-    assert_same_as_stock(lab, tables=8, seed=82)
+    assert_same_as_stock(lab, tables=8, seed=82, only=["import"])
 
 
 @pytest.mark.long

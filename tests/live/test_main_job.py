@@ -152,7 +152,7 @@ def test_the_tutorial_brings_a_dropped_table_back(lab):
     lab.book("sql", "DROP TABLE orders").expect(0)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_cached_sequence_is_refused_and_an_existing_one_is_reported(lab):
     built(lab)
     lab.book("sql", "CREATE SEQUENCE cached INCREMENT BY 0").expect(1, "Use NOCACHE")
@@ -171,7 +171,7 @@ def test_a_cached_sequence_is_refused_and_an_existing_one_is_reported(lab):
     lab.book("sql", "DROP TABLE numbered; DROP SEQUENCE cached").expect(0)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_verify_names_the_objects_that_would_be_refused(lab):
     built(lab)
     table = "CREATE TABLE app.visits (at TIMESTAMP PRIMARY KEY, day DATE AS (DATE(at)) STORED)"
@@ -207,7 +207,7 @@ def test_the_examples_of_the_api_page_run(lab: Lab) -> None:
     lab.call([sys.executable, "-c", code.replace("params/lab.yaml", lab.file())]).expect(0)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_example_notebooks_run(lab: Lab) -> None:
     built(lab)
     disk, application = (str(path) for path in sorted((ROOT / "examples").glob("4*.ipynb")))

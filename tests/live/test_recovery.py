@@ -321,6 +321,7 @@ def test_no_commit_is_lost_when_the_member_with_the_latest_commits_restarts_last
     assert cluster_uuid(lab, "r2") == before and not remove_diverged_data(lab)
 
 
+@pytest.mark.long
 def test_a_member_sets_aside_commits_that_a_forced_recovery_discarded(lab: Lab) -> None:
     """r1 returns with discarded commits, but with a lower seqno than the cluster's.
 

@@ -11,7 +11,7 @@ from .test_application_sql import app, everywhere, marker, provoke_deadlock, rea
 from .test_endpoint import NODES, WRITER, agent_status, container, inside, writer
 from .writer import written
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 OTHER_ENGINE = 4165
 
 
@@ -69,14 +69,12 @@ def test_server_settings_keep_the_members_equal(lab):
     assert everywhere(lab, "SELECT id, COLLATION(tag) FROM converted").split() == ["1", "utf8mb4_general_ci"]
 
 
-@pytest.mark.long
 def test_the_drill_of_a_correction_is_refused(lab):
     before = container(lab, writer(lab))
     lab.book("drill", "--fault", "definer").expect(2, "mariadb_corrections")
     assert container(lab, writer(lab)) == before
 
 
-@pytest.mark.long
 def test_alter_gives_every_member_the_same_rows(lab):
     assert not app(lab, "CREATE TABLE stamped (id INT PRIMARY KEY) SELECT seq id FROM seq_1_to_3")
     lab.book("alter", "SET time_zone = '+05:00'; ALTER TABLE stamped ADD made DATETIME(6) DEFAULT NOW(6)").expect(0)
@@ -87,7 +85,6 @@ def test_alter_gives_every_member_the_same_rows(lab):
     assert len(everywhere(lab, "SELECT * FROM stamped, legacy").splitlines()) == 3
 
 
-@pytest.mark.long
 def test_an_import_reaches_every_member_although_its_sequence_was_closed(lab):
     """More tables than the server keeps open come between the sequence and the rows."""
     root(lab, writer(lab), "CREATE DATABASE imported; GRANT ALL ON imported.* TO app")
@@ -104,7 +101,6 @@ def test_an_import_reaches_every_member_although_its_sequence_was_closed(lab):
     root(lab, writer(lab), "DROP DATABASE imported")
 
 
-@pytest.mark.long
 def test_a_myisam_table_is_converted(lab):
     create = (
         "CREATE TABLE old_engine (id INT PRIMARY KEY) ENGINE=MyISAM ROW_FORMAT=FIXED; INSERT INTO old_engine VALUES (4)"
@@ -116,7 +112,6 @@ def test_a_myisam_table_is_converted(lab):
     assert everywhere(lab, "SELECT SUM(id) FROM old_engine") == "9"
 
 
-@pytest.mark.long
 def test_a_point_in_time_restore_replays_the_stock_servers_logs(lab):
     assert not app(lab, "CREATE TABLE replayed (id INT PRIMARY KEY)", "INSERT INTO replayed VALUES (1)")
     lab.book("backup").expect(0)
@@ -130,7 +125,6 @@ def test_a_point_in_time_restore_replays_the_stock_servers_logs(lab):
     lab.book("backup", "--verify").expect(0)
 
 
-@pytest.mark.long
 def test_deadlocked_readers_are_named_and_restarted(lab):
     node = writer(lab)
     others = readers(lab)
@@ -149,7 +143,6 @@ def test_deadlocked_readers_are_named_and_restarted(lab):
     assert container(lab, node) == before
 
 
-@pytest.mark.long
 def test_the_corrections_are_switched_on_under_writes(lab):
     lab.params["mariadb_corrections"] = True
     with written(lab, NODES, NODES, at=WRITER, pause=0.05):
