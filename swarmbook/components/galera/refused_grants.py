@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from swarmbook.base.codes import Code
 from swarmbook.components.galera.members import QueryProbe, query_probe
-from swarmbook.components.galera.refused_objects import check_none
+from swarmbook.components.galera.refused_objects import check_none, format_objects
 from swarmbook.model.checks import Check
 from swarmbook.ssh.probe import line
 
@@ -44,6 +44,15 @@ def refused_grantors_probe(service: str) -> QueryProbe[tuple[str, ...] | None]:
     return query_probe(service, _QUERY, lambda name: line(str(name)))
 
 
-def check_grantors(grantors: Sequence[str] | None) -> Check:
-    """Check that every account with GRANT OPTION or ADMIN OPTION can use it."""
-    return check_none("accounts and stored programs whose GRANT is refused", grantors, Code.REFUSED_GRANT)
+def grantor_checks(grantors: Sequence[str] | None) -> list[Check]:
+    """Check that no stored program sends a refused GRANT, and note the accounts that cannot use their option.
+
+    Many accounts have GRANT OPTION and never use it, so it must not fail a run or a restore.
+    """
+    accounts = [name for name in grantors or () if name.startswith(("account ", "role "))]
+    programs = None if grantors is None else [name for name in grantors if name not in accounts]
+    checks = [check_none("stored programs whose GRANT is refused", programs, Code.REFUSED_GRANT)]
+    if accounts:
+        note = f"{format_objects(accounts)}; see swarmbook explain {Code.REFUSED_GRANT}"
+        checks.append(Check("cluster", "accounts whose GRANT is refused", wanted="-", seen=note, ok=True))
+    return checks

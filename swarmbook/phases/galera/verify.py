@@ -21,7 +21,7 @@ from swarmbook.components.galera.diverged import diverged_datadir_checks, diverg
 from swarmbook.components.galera.lost_names import find_lost_names, lost_name_checks, unchecked_name_checks
 from swarmbook.components.galera.members import docker_ps_command, queries_probe, service_name
 from swarmbook.components.galera.positions import save_positions
-from swarmbook.components.galera.refused_grants import check_grantors, refused_grantors_probe
+from swarmbook.components.galera.refused_grants import grantor_checks, refused_grantors_probe
 from swarmbook.components.galera.refused_objects import (
     check_programs,
     check_time_columns,
@@ -225,7 +225,7 @@ def _object_checks(book: Book, node: str, *, writers: int, has_corrections: bool
     if has_corrections:
         checks += [
             check_programs(answers.to(programs), answers.to(stopped_programs)),
-            check_grantors(answers.to(grantors)),
+            *grantor_checks(answers.to(grantors)),
         ]
     has_read_only_member = writers < min(len(params.members()), 2)
     return checks + definer_checks(answers.to(definers), has_read_only_member=has_read_only_member)

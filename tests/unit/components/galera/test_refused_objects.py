@@ -176,10 +176,11 @@ def test_a_function_that_rolls_back_to_a_savepoint_is_named(server, probes):
 def test_the_accounts_and_programs_whose_grant_is_refused_are_named(server, probes):
     assert refused_grants.refused_grantors_probe("galera_sw1") == ()
     server.client(f"USE app; {ACCOUNTS}")
-    check = refused_grants.check_grantors(refused_grants.refused_grantors_probe("galera_sw1"))
+    check, note = refused_grants.grantor_checks(refused_grants.refused_grantors_probe("galera_sw1"))
     accounts = [f"account {name}@%" for name in ("on_all", "on_routine", "on_table", "owner", "role_admin")]
     programs = ["event app.nightly", "procedure app.of_role", "procedure app.shares"]
-    assert check.seen.split(", ") == [*accounts, *programs, "role owners"]
+    assert check.seen.split(", ") == programs
+    assert note.seen.partition("; ")[0].split(", ") == [*accounts, "role owners"]
     with raises(Code.REFUSED_GRANT, "swarmbook explain refused-grant"):
         _table_with_next_commands([check]).raise_for_failures("")
     server.client("REVOKE GRANT OPTION ON app.* FROM owner; REVOKE ADMIN OPTION FOR part FROM role_admin")
@@ -211,11 +212,17 @@ def test_the_objects_do_not_hide_a_failure_that_stops_the_run(state, code):
         _table_with_next_commands(rows).raise_for_failures("")
 
 
+def test_an_unusable_grant_option_does_not_fail_a_run():
+    checks = refused_grants.grantor_checks(["account a@%", "role owners"])
+    assert [check.result for check in checks] == ["ok", "note"]
+    assert [check.result for check in refused_grants.grantor_checks(None)] == ["FAILED"]
+
+
 def test_a_run_continues_after_verify_has_named_existing_objects():
     rows = [
         tables.check_replicated((Table("app", "hits", "MEMORY"),), [], one_writer=True),
         check_sequences(("app.numbers",)),
-        refused_grants.check_grantors(["account a@%"]),
+        *refused_grants.grantor_checks(["procedure app.shares"]),
         check_programs(["procedure app.p"]),
     ]
     for checks in [*([row] for row in rows), rows]:
