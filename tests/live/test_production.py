@@ -147,7 +147,7 @@ def test_losing_a_node_raises_an_alert_and_a_lost_cluster_can_be_recovered(lab, 
     for node in survivors:
         lab.docker.api.kill(lab.machine(node).container)
     password, ca = lab.secret("galera-password"), lab.ca("database").read_bytes()
-    lab.book("cancel", "--yes").expect(0, "cannot be read")
+    lab.book("cancel", "--yes").expect(0, "is kept as")
     shutil.rmtree(lab.home / "runs")
     (outside.folder / "login").unlink()
 

@@ -5,12 +5,11 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import nbformat
 
 from swarmbook.model.ledger import FILE, BrokenChain, Chain, read_chain
-from swarmbook.record.notebooks import step_titles
+from swarmbook.record.notebooks import mark_added_cells, step_titles
 from swarmbook.record.reader import read_record
 from swarmbook.record.report import report_html
 
@@ -65,11 +64,7 @@ def false_claims(folder: Path, trace: Trace, sources: Mapping[str, Path], exit_c
     ``sources`` are the notebooks that the run was given, by number.
     """
     begun, ended = trace.places("begin"), trace.places("end")
-    steps = {
-        (number, title): place
-        for number, path in sources.items()
-        for title, place in _steps(nbformat.read(path, as_version=4))
-    }
+    steps = {(number, title): place for number, path in sources.items() for title, place in _steps(path)}
     cells = {number: set(steps_of(path)) for number, path in sources.items()}
 
     def missing(number: str) -> list[str]:
@@ -112,7 +107,10 @@ def _has_check_mark(output: str, number: str, title: str) -> bool:
     )
 
 
-def _steps(nb: Any) -> Iterator[tuple[str, str]]:
+def _steps(path: Path) -> Iterator[tuple[str, str]]:
+    nb = nbformat.read(path, as_version=4)
+    # A traced cell differs from the shipped one, so the run makes it a step.
+    mark_added_cells(nb.cells, path, checks_only=False)
     for cell, title in zip(nb.cells, step_titles(nb)):
         if title and (place := CALL.match(cell.source)):
             yield title, place[1]
