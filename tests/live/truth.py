@@ -95,7 +95,8 @@ def _check_report(folder: Path, exit_code: int) -> Iterator[str]:
         yield f"no report can be made: {error!r:.200}"
     for name, page in pages.items():
         verdict = re.search(r'<div class="verdict (\w+)"><b>(.*?)</b>', page)
-        if verdict is None or (verdict[1] == "good" or "Completed with a warning" in verdict[2]) != (exit_code == 0):
+        claims_success = verdict and (verdict[1] == "good" or "Completed with a warning" in verdict[2])
+        if verdict is None or claims_success != (exit_code == 0):
             yield f"{name}: its verdict is {verdict and verdict[2]}, and the exit code {exit_code}"
 
 
