@@ -90,7 +90,7 @@ test-live: $(DEV) ## run the live tests of the safety-critical paths (requires r
 	@$(PYTEST) -n $(AT_ONCE) --dist loadfile --no-loadscope-reorder -m 'not (long or systems or vm)' tests/live --ignore=tests/live/test_main_job.py --durations=20
 
 # Beside another lab, these files overload two cores: members fail their health checks, or commands time out.
-ALONE := tests/live/test_standby.py tests/live/test_standby_production.py tests/live/test_takeover.py tests/live/test_browser.py tests/live/test_scheduled_upkeep.py tests/live/test_released_production.py
+ALONE := tests/live/test_standby.py tests/live/test_standby_production.py tests/live/test_takeover.py tests/live/test_browser.py tests/live/test_scheduled_upkeep.py tests/live/test_released_production.py tests/live/test_schema_objects.py
 
 .PHONY: test-long
 test-long: $(DEV) $(BOOK) ## run the longest unit tests and the remaining live tests (several hours; requires root)
