@@ -14,6 +14,8 @@ LABEL swarmbook.image=test-python
 COPY certificates/ /usr/local/share/ca-certificates/
 RUN apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
 COPY python/ {prefix}/
+# This Python may be installed in the home of root, and other users must be able to run it.
+RUN chmod a+x /root
 RUN ln -s {prefix}/bin/{python} /usr/local/bin/{python} && ln -s {python} /usr/local/bin/python3
 """
 
