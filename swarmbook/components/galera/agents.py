@@ -299,6 +299,8 @@ def serving_writer(book: Book) -> str:
 def serving_writer_with_status(book: Book) -> tuple[str, AgentStatus]:
     """Like :func:`serving_writer`, and also return the status of the writer's agent."""
     node, agents = find_writer(book, skip_unreachable=True)
-    if agents[node].role == "neither":
+    agent = agents[node]
+    # A standby's member keeps the role "replica" after it has lost its quorum.
+    if agent.role == "neither" or (agent.role == "replica" and not agent.may_have_quorum):
         raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
-    return node, agents[node]
+    return node, agent

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmbook.agent.publisher import Publisher
+from swarmbook.agent.replica import Replica
 from swarmbook.agent.stalls import Progress
 from swarmbook.agent.status import Status
 from swarmbook.base.codes import Code
@@ -110,3 +111,10 @@ def test_members_without_a_quorum_are_not_awaited():
     with raises(Code.MEMBER_DOWN):
         serving_writer(book)
     assert len(book.fleet["sw1"].asked) == 1
+
+
+def test_a_standby_without_a_quorum_has_no_serving_writer():
+    alone = reported(component="non-Primary", term=2, writer_name="galera-sw1", follows="source", replica=Replica())
+    assert alone.role == "replica"
+    with raises(Code.MEMBER_DOWN):
+        serving_writer(book_of(sw1=[alone]))
