@@ -124,7 +124,8 @@ test-upstream: $(DEV) ## run MariaDB's own Galera tests on our image, and compar
 		$(if $(filter 1,$(SUBSET)),--subset) $(if $(filter 1,$(FRESH)),--fresh) $(ONLY)
 
 .PHONY: test-all
-test-all: test-programs test test-slow test-macos test-live test-long test-systems test-vm test-user test-upstream ## run all tests
+test-all: test-programs test test-slow test-macos test-live test-long test-systems test-vm test-user test-upstream ## run all tests, and each drill once
+	@$(BIN)/python -m tools.drills --seeds 1
 
 TESTS := -n $(AT_ONCE) --dist loadfile -m 'not (long or systems or vm)' tests
 

@@ -1,32 +1,22 @@
-"""Run ``swarmbook drill`` with every fault."""
+"""Drills in special conditions, and through Consul's names. ``make drills`` runs every fault through the endpoint."""
 
 import json
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import get_args
 
 import pytest
 
-from swarmbook.params import Params
 from swarmbook.record.reader import read_record
 
 from .conftest import Lab, until
 
 pytestmark = pytest.mark.long
-FAULTS = get_args(Params.model_fields["drill_fault"].annotation)
 
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    return make_lab(
-        ["d1", "d2", "d3"],
-        with_endpoint=True,
-        mariadb_port=3306,
-        endpoint_writer_port=3307,
-        endpoint_reader_port=3308,
-        mariadb_binlog_days=1,
-    )
+    return make_lab(["d1", "d2", "d3"], mariadb_port=3306, endpoint_writer_port=3307, endpoint_reader_port=3308)
 
 
 #: Docker restarts a failed manager after 16 s, and gives up only if the disk is still full. On a slow computer, the
@@ -63,17 +53,6 @@ def test_the_disk_drill_restarts_a_swarm_manager_that_the_full_disk_stopped(lab)
     result = drill.result().expect(0).json
     assert result["whole_s"] is not None and result["kept"] and not result["unhealed"] and not result["not_done"]
     lab.machine("d1").sh("docker node update --label-rm filler d1")
-    lab.book("verify").expect(0)
-
-
-@pytest.mark.parametrize("fault", FAULTS)
-def test_no_acknowledged_commit_is_lost_and_the_cluster_recovers(lab: Lab, fault: str) -> None:
-    lab.ensure_built()
-    lab.book("drill", "--fault", fault, "--seed", "7").expect(0, "each once", "all members recovered automatically")
-    found = json.loads((lab.runs[-1] / "drill.json").read_text())
-    assert found["kept"] and found["whole_s"] is not None and found["acknowledged"] > 50 and not found["wrong"]
-    assert (lab.runs[-1] / "drill.svg").read_text().startswith("<svg")
-    lab.swarmbook("audit", str(lab.runs[-1])).expect(0)
     lab.book("verify").expect(0)
 
 
@@ -115,6 +94,8 @@ def test_consuls_names_lose_no_commit_and_lead_to_one_writer(lab, fault):
     lab.book("drill", "--fault", fault, "--seed", "7", "--route", "consul").expect(0)
     result = json.loads((lab.runs[-1] / "drill.json").read_text())
     assert result["kept"] and result["acknowledged"] > 50 and not result["double_s"] and not result["wrong"]
+    assert (lab.runs[-1] / "drill.svg").read_text().startswith("<svg")
+    lab.swarmbook("audit", str(lab.runs[-1])).expect(0)
 
 
 def test_notebook_09_runs_through_consuls_names(lab):

@@ -550,7 +550,7 @@ def test_a_writer_that_alone_has_dropped_a_table_stops_serving(lab):
 
 
 def test_the_kill_drill_passes(lab: Lab) -> None:
-    """CI runs this one drill. test_drills.py runs all of them."""
+    """CI runs this one drill. ``make drills`` runs all of them."""
     lab.ensure_built()
     lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
 

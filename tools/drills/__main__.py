@@ -32,11 +32,12 @@ from tools.lab import ROOT, Failed, columns, describe_machine, interrupt, new_la
 
 @contextlib.contextmanager
 def temporary_lab() -> Iterator[Path]:
-    """Build the default lab, and yield its parameter file."""
+    """Build the default lab, yield its parameter file, and verify the lab afterwards."""
     with new_lab(3) as lab:
         lab.command("run")
         os.environ["SWARMBOOK_HOME"] = str(lab.home)
         yield lab.params
+        lab.command("verify")
 
 
 def _saved_results(first: int) -> tuple[list[Result], dict[str, Any]]:
