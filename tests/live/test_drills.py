@@ -16,7 +16,8 @@ pytestmark = pytest.mark.long
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    return make_lab(["d1", "d2", "d3"], mariadb_port=3306, endpoint_writer_port=3307, endpoint_reader_port=3308)
+    ports = {"mariadb_port": 3306, "endpoint_writer_port": 3307, "endpoint_reader_port": 3308}
+    return make_lab(["d1", "d2", "d3"], defaults=True, **ports)
 
 
 #: Docker restarts a failed manager after 16 s, and gives up only if the disk is still full. On a slow computer, the
