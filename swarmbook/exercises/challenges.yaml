@@ -219,7 +219,8 @@ challenges:
     debrief: >-
       A backup script on @{node} ran FLUSH TABLES WITH READ LOCK and then hung. The member desynced, so the other
       members continued without flow control while it fell behind. UNLOCK TABLES in another session has no effect.
-      Kill the session that holds the lock, and the member catches up without a restart.
+      Kill the session that holds the lock, and the member catches up without a restart. Find it with SHOW PROCESSLIST,
+      because a SELECT waits for the commits that the member cannot apply.
     inject:
       # The writer's agent would end the lock, so a writer hands over first.
       - at: node
@@ -237,7 +238,7 @@ challenges:
     solution:
       - at: node
         run: |-
-          @{mariadb} -Ne "SELECT CONCAT('KILL ', ID, ';') FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP%nightly_backup'" | @{mariadb}
+          @{mariadb} -Ne 'SHOW FULL PROCESSLIST' | awk '/nightly_backup/ {print "KILL " $1 ";"}' | @{mariadb}
 
   locked-account:
     symptom: >-
@@ -279,7 +280,7 @@ reset:
     # A server may not be running yet.
     - at: all
       run: |-
-        @{mariadb} -Ne "SELECT CONCAT('KILL ', ID, ';') FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP%nightly_backup'" | @{mariadb} || true
+        @{mariadb} -Ne 'SHOW FULL PROCESSLIST' | awk '/nightly_backup/ {print "KILL " $1 ";"}' | @{mariadb} || true
   members:
     - *unlock
     - at: all
