@@ -1,4 +1,4 @@
-"""The experiments and the challenges, on one lab.
+"""The experiments and the challenges, on the default lab.
 
 Each experiment requires a prediction, explains a wrong one, and confirms the right one.
 Each challenge is checked three times: unsolved, after a typical mistake, and after the fix.
@@ -48,7 +48,7 @@ WRONG = {
 
 @pytest.fixture(scope="module")
 def lab(make_lab: Callable[..., Lab]) -> Lab:
-    return make_lab(NODES)
+    return make_lab(NODES, defaults=True)
 
 
 @pytest.fixture(autouse=True)
@@ -147,7 +147,5 @@ def test_a_reset_removes_an_unsolved_fault(lab: Lab) -> None:
     check(lab).refused(2, "no challenge has been started")
 
 
-def test_an_experiment_runs_headless_with_a_single_writer(lab: Lab) -> None:
-    """This test comes last, because the others need several writers."""
-    lab.book("run", "--only", "20").expect(0)
+def test_an_experiment_runs_headless(lab: Lab) -> None:
     lab.book("run", "--only", "notebooks/exercises/experiment_conflict.ipynb", "-p", "prediction=b").expect(0)
