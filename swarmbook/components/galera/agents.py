@@ -101,6 +101,13 @@ class AgentStatus:
             return "reader"
         return "neither"
 
+    @property
+    def serves(self) -> bool:
+        """Whether the member can serve queries. A standby's member keeps the role ``replica`` without a quorum."""
+        if self.role == "replica":
+            return self.may_have_quorum
+        return self.role != "neither"
+
 
 _SCRIPT = """@!{process_lookup}
 echo "$c" | as container
@@ -251,7 +258,7 @@ def _writer_name(agents: Mapping[str, AgentStatus]) -> str:
 
 def _holds_role(elected: AgentStatus) -> bool:
     """Tell whether the elected member accepts writes, or serves as a standby's read-only writer."""
-    return elected.role != "neither" if elected.follows else elected.writer
+    return elected.serves if elected.follows else elected.writer
 
 
 def find_writer(book: Book, *, skip_unreachable: bool = False) -> tuple[str, Mapping[str, AgentStatus]]:
@@ -299,8 +306,6 @@ def serving_writer(book: Book) -> str:
 def serving_writer_with_status(book: Book) -> tuple[str, AgentStatus]:
     """Like :func:`serving_writer`, and also return the status of the writer's agent."""
     node, agents = find_writer(book, skip_unreachable=True)
-    agent = agents[node]
-    # A standby's member keeps the role "replica" after it has lost its quorum.
-    if agent.role == "neither" or (agent.role == "replica" and not agent.may_have_quorum):
+    if not agents[node].serves:
         raise WorldError("no member accepts writes", next="swarmbook status PARAMS", code=Code.MEMBER_DOWN)
-    return node, agent
+    return node, agents[node]

@@ -118,3 +118,10 @@ def test_a_standby_without_a_quorum_has_no_serving_writer():
     assert alone.role == "replica"
     with raises(Code.MEMBER_DOWN):
         serving_writer(book_of(sw1=[alone]))
+
+
+def test_the_successor_of_a_standbys_isolated_writer_is_awaited():
+    alone = reported(component="non-Primary", term=2, writer_name="galera-sw1", follows="source", replica=Replica())
+    before = reported(reader=200, primary=True, term=2, writer_name="galera-sw1", follows="source")
+    after = reported(reader=200, primary=True, term=3, writer_name="galera-sw2", follows="source", replica=Replica())
+    assert serving_writer(book_of(sw1=[alone], sw2=[before, after])) == "sw2"
