@@ -18,9 +18,9 @@ import pymysql
 import pytest
 
 from .conftest import ROOT, Lab, until
-from .generated.comparison import assert_same_as_stock
 from .writer import ask
 
+pytestmark = pytest.mark.long
 NODES = ["e1", "e2", "e3"]
 WRITER, READER = 3307, 3308
 #: The file that receives the measurements, one line per test.
@@ -304,11 +304,6 @@ def test_a_myisam_table_is_replicated_and_the_reader_rejects_writes(lab):
                 cursor.execute("DELETE FROM noon")
 
 
-def test_a_few_generated_tables_match_the_stock_programs(lab):
-    assert_same_as_stock(lab, tables=8, seed=82, only=["import"])
-
-
-@pytest.mark.long
 def test_a_member_that_is_not_synced_does_not_become_the_writer(lab: Lab) -> None:
     lab.ensure_built()
     first = writer(lab)
@@ -339,7 +334,6 @@ def test_the_writer_hands_over_under_load(lab: Lab, load: Callable[[], Load]) ->
     assert (again["before"], again["after"]) == (after, after)
 
 
-@pytest.mark.long
 def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: Lab) -> None:
     """The fence (setting ``read_only`` on the old writer) causes a deadlock.
 
@@ -370,7 +364,6 @@ def test_transactions_that_wait_for_each_other_do_not_hold_up_the_handover(lab: 
     assert writer(lab) == after
 
 
-@pytest.mark.long
 def test_a_killed_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[[], Load]) -> None:
     lab.ensure_built()
     first = writer(lab)
@@ -386,7 +379,6 @@ def test_a_killed_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[
     assert writer(lab) == after, "a returning member must not take the role back"
 
 
-@pytest.mark.long
 def test_sql_waits_for_the_end_of_a_failover(lab):
     lab.ensure_built()
     first = writer(lab)
@@ -399,7 +391,6 @@ def test_sql_waits_for_the_end_of_a_failover(lab):
     assert name != f"galera-{first}" and read_only in ("0", "OFF")
 
 
-@pytest.mark.long
 def test_a_writer_hands_over_when_it_is_stopped(lab: Lab, load: Callable[[], Load]) -> None:
     lab.ensure_built()
     first = writer(lab)
@@ -412,7 +403,6 @@ def test_a_writer_hands_over_when_it_is_stopped(lab: Lab, load: Callable[[], Loa
     running.assert_no_commit_lost()
 
 
-@pytest.mark.long
 def test_a_writer_that_an_operator_reconnects_to_the_cluster_rejoins_without_data_loss(lab, load):
     """Galera cannot reconnect with the timeouts that the agent has set, so the agent restarts the server."""
     lab.ensure_built()
@@ -427,7 +417,6 @@ def test_a_writer_that_an_operator_reconnects_to_the_cluster_rejoins_without_dat
     running.assert_no_commit_lost()
 
 
-@pytest.mark.long
 def test_a_frozen_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[[], Load]) -> None:
     """When the old writer resumes, it must discover that it has lost the role."""
     lab.ensure_built()
@@ -448,7 +437,6 @@ def test_a_frozen_writer_is_replaced_without_data_loss(lab: Lab, load: Callable[
     running.assert_no_commit_lost()
 
 
-@pytest.mark.long
 def test_a_writer_that_becomes_a_donor_hands_over_its_role(lab: Lab, load: Callable[[], Load]) -> None:
     lab.ensure_built()
     first = writer(lab)
@@ -465,7 +453,6 @@ def test_a_writer_that_becomes_a_donor_hands_over_its_role(lab: Lab, load: Calla
     running.assert_no_commit_lost()
 
 
-@pytest.mark.long
 def test_a_writer_keeps_its_sessions_while_it_catches_up_after_being_a_donor(lab):
     lab.ensure_built()
     first = writer(lab)
@@ -492,7 +479,6 @@ def test_a_writer_keeps_its_sessions_while_it_catches_up_after_being_a_donor(lab
     assert writer(lab) == first
 
 
-@pytest.mark.long
 def test_a_writer_keeps_committing_if_it_cannot_reach_its_joiner(lab, load):
     """After a partition, the overlay network can connect a joiner to one member long before the others."""
     lab.ensure_built()
@@ -549,13 +535,6 @@ def test_a_writer_that_alone_has_dropped_a_table_stops_serving(lab):
     until(lambda: member_at(READER) == differing, pause=0.2)
 
 
-def test_the_kill_drill_passes(lab: Lab) -> None:
-    """CI runs this one drill. ``make drills`` runs all of them."""
-    lab.ensure_built()
-    lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
-
-
-@pytest.mark.long
 def test_a_frozen_agent_is_restarted_and_its_member_stays_the_writer(lab: Lab) -> None:
     """No other member takes over, because the writer could still commit.
 

@@ -265,6 +265,13 @@ def test_image_contents_are_listed_by_size(lab: Lab) -> None:
 
 
 @pytest.mark.slow
+def test_the_kill_drill_passes(lab):
+    """CI runs this one drill. ``make drills`` runs all of them."""
+    built(lab)
+    lab.book("drill", "--fault", "kill", "--seed", "7").expect(0, "each once", "all members recovered automatically")
+
+
+@pytest.mark.slow
 def test_the_addresses_behave_like_one_server_while_the_writers_node_is_off(lab):
     built(lab)
     addresses = lab.book("endpoint", "--json").expect(0).json

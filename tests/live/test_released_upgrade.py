@@ -1,10 +1,14 @@
-"""A cluster built by release 0.2.0 upgrades in place. The other test_released_*.py files are long."""
+"""A cluster built by release 0.2.0 upgrades in place."""
+
+import pytest
 
 from swarmbook.components.galera.replication_source import gtid_domain_id
 from swarmbook.params import Params
 
 from .releases import Release, member_image
 from .writer import SQL, ask, written
+
+pytestmark = pytest.mark.long
 
 RELEASE = "edee5f5"
 NODES = ["u1", "u2"]

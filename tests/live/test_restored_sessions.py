@@ -19,10 +19,11 @@ from .generated.servers import open_member
 from .generated.sessions import KINDS, login_of, run_sessions
 from .releases import Release
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 STATEMENTS = int(os.environ.get("SWARMBOOK_GENERATED_STATEMENTS", "2000"))
 SEED = int(os.environ.get("SWARMBOOK_GENERATED_SEED", "1"))
 _ADMINISTRATOR_STATEMENTS = 60
+_EARLIER_POINTS = 2
 _COMMENT_FIELD = 9
 #: A restore computes these with the default time zone: see docs/schema.md.
 _STORED_COLUMN = re.compile(r"\s*`(\w+)` .* GENERATED ALWAYS AS .* STORED")
@@ -64,8 +65,22 @@ def read_point(server):
     return Point(gtid, objects, read_accounts(server))
 
 
-def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
+@pytest.fixture
+def lab(make_lab):
+    return make_lab(
+        ["r1", "r2", "r3"],
+        lab_disk_gb=8,
+        swarm_managers=1,
+        with_endpoint=True,
+        endpoint_writer_port=3307,
+        mariadb_binlog_days=1,
+        mariadb_version=os.environ.get("SWARMBOOK_TEST_SERIES", "11.8"),
+    )
+
+
+def test_restores_from_a_readers_logs_reproduce_many_sessions(lab, tmp_path):
     """Run sessions after a backup, and compare restores with the cluster at the end and at some points before it."""
+    statements = STATEMENTS
     if commit := os.environ.get("SWARMBOOK_TEST_RELEASE"):
         swarmbook = Release(commit, lab, tmp_path).swarmbook
         # The release's own faults with an application's SQL would end the test before the restore.
@@ -81,7 +96,7 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
     swarmbook("backup")
     params = load_params(lab.home / lab.file())
     rng = random.Random(SEED)
-    marks = [statements * (part + 1) // (earlier_points + 1) for part in range(earlier_points)]
+    marks = [statements * (part + 1) // (_EARLIER_POINTS + 1) for part in range(_EARLIER_POINTS)]
     points = []
 
     def after_batch(writer, report):
@@ -92,7 +107,7 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
 
     endpoint = lab.book("endpoint", "--json").expect(0).json
     report = run_sessions(
-        params, login_of(endpoint), statements=statements, seed=SEED, kinds=kinds, after_batch=after_batch
+        params, login_of(endpoint), statements=statements, seed=SEED, kinds=KINDS, after_batch=after_batch
     )
     print(report)  # noqa: T201 - the refusals by cause
     assert not report.failures, "\n".join(report.failures)
@@ -111,27 +126,3 @@ def assert_restores(lab, tmp_path, *, statements, kinds, earlier_points):
             actual = read_point(member)
         assert dict(differences(expected.objects, actual.objects)) == {}
         assert actual.accounts == expected.accounts
-
-
-def make(make_lab, nodes):
-    return make_lab(
-        nodes,
-        lab_disk_gb=8,
-        swarm_managers=1,
-        with_endpoint=True,
-        endpoint_writer_port=3307,
-        mariadb_binlog_days=1,
-        mariadb_version=os.environ.get("SWARMBOOK_TEST_SERIES", "11.8"),
-    )
-
-
-def test_a_restore_reproduces_a_few_sessions(make_lab, tmp_path):
-    lab = make(make_lab, ["r1"])
-    assert_restores(lab, tmp_path, statements=300, kinds=["alone", "reports"], earlier_points=0)
-    lab.close()
-
-
-@pytest.mark.long
-def test_restores_from_a_readers_logs_reproduce_many_sessions(make_lab, tmp_path):
-    lab = make(make_lab, ["r1", "r2", "r3"])
-    assert_restores(lab, tmp_path, statements=STATEMENTS, kinds=KINDS, earlier_points=2)

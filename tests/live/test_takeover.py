@@ -15,6 +15,8 @@ from .pages import commands_of, type_commands
 from .test_standby import LabPair, rows, takes_writes, write
 from .writer import SQL, ask
 
+pytestmark = pytest.mark.long
+
 
 @contextlib.contextmanager
 def replicating_pair(make_lab, nodes):
@@ -100,7 +102,6 @@ def test_a_takeover_keeps_every_commit_and_leaves_one_writer(both):
     assert (rows(source, ["o1"]), rows(standby, ["s1"])) == ([[1, 2]], [[1, 2, 3]])
 
 
-@pytest.mark.long
 def test_a_lost_source_does_not_stay_a_second_writer(both):
     source = both.first
     standby = both.second
@@ -130,7 +131,6 @@ def test_a_lost_source_does_not_stay_a_second_writer(both):
     assert (takes_writes(source), takes_writes(standby)) == (["o1"], [])
 
 
-@pytest.mark.long
 def test_the_advice_finishes_a_killed_takeover_and_a_killed_start(both):
     source = both.first
     standby = both.second
@@ -162,7 +162,6 @@ def own_number(lab):
     return highest_seqno(gtids, domain)
 
 
-@pytest.mark.long
 @pytest.mark.timeout(2400)
 @pytest.mark.parametrize("both", [["o1", "o2"]], indirect=True, ids=["two members"])
 def test_the_manual_makes_a_lost_source_the_standby(both):
@@ -213,7 +212,6 @@ def test_the_manual_makes_a_lost_source_the_standby(both):
     assert rows(far, ["s1"]) == [[1, 2, 3, 4, 5]]
 
 
-@pytest.mark.long
 @pytest.mark.timeout(2400)
 def test_neither_events_nor_old_gtids_keep_a_standby_from_being_an_exact_copy(both):
     source = both.first
@@ -255,7 +253,6 @@ def test_neither_events_nor_old_gtids_keep_a_standby_from_being_an_exact_copy(bo
     until(lambda: rows(source, ["o1"]) == [[1, 2, 3, 4, 5]], timeout=60, pause=1)
 
 
-@pytest.mark.long
 def test_no_restore_leaves_a_replica_position_ahead_of_the_clusters_own_gtids(make_lab, request):
     lab = make_lab(["o1"], swarm_managers=1, lab_disk_gb=4, mariadb_port=SQL, mariadb_binlog_days=1)
     request.addfinalizer(lab.close)
@@ -286,7 +283,6 @@ def test_no_restore_leaves_a_replica_position_ahead_of_the_clusters_own_gtids(ma
     assert highest_seqno(position, domain) < own_number(lab)
 
 
-@pytest.mark.long
 def test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to(shared):
     source = shared.first
     standby = shared.second
@@ -313,7 +309,6 @@ def test_a_standby_that_lacks_a_row_is_reported_and_cannot_be_switched_to(shared
     assert rows(standby, ["s1"]) == [[1]]
 
 
-@pytest.mark.long
 def test_the_source_stays_the_writer_after_a_drill(shared):
     source = shared.first
     standby = shared.second
