@@ -19,6 +19,7 @@ from swarmbook.model.notebooks import NotebookSelection, UserNotebook, reference
 from swarmbook.model.registry import PHASES
 from swarmbook.params import papermill_values
 from swarmbook.params.flat import RETIRED_PARAMETERS, Mistake, read_flat_yaml
+from swarmbook.params.former_defaults import former_default_mistakes
 from swarmbook.params.kinds import (
     DESCRIPTIONS,
     suggest_node_name,
@@ -311,10 +312,13 @@ def params_from_namespace(phase: str, namespace: Mapping[str, Any], file: Params
     """
     names = phase_params(phase)
     values = {name: namespace[name] for name in names if name in namespace}
+    source = f"the parameters cell of {PHASES[phase].file}"
     if file is not None:
-        values = {name: getattr(file, name) for name in names} | changed_in(phase, namespace)
+        changed = changed_in(phase, namespace)
+        raise_for_mistakes(former_default_mistakes(changed, file), source)
+        values = {name: getattr(file, name) for name in names} | changed
     params, mistakes = _validate_built_in(values, values)
-    raise_for_mistakes(mistakes, f"the parameters cell of {PHASES[phase].file}")
+    raise_for_mistakes(mistakes, source)
     assert params is not None
     return params
 

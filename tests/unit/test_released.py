@@ -10,7 +10,8 @@ from typing import Any
 import nbformat
 import pytest
 
-from swarmbook.params import params_from_namespace
+from swarmbook.base.errors import ParameterError
+from swarmbook.params import Params, changed_in, params_from_namespace
 
 
 def cells(path: Path) -> list[Any]:
@@ -43,3 +44,39 @@ def test_the_released_notebooks_import_and_call_existing_steps(old_project: Call
             signature.bind(*call.args, **{str(keyword.arg): keyword.value for keyword in call.keywords})
             checked += 1
     assert checked > 100
+
+
+@pytest.mark.slow
+def test_no_default_in_a_released_cell_overrides_the_parameter_file(old_project):
+    file = Params(
+        certificate_days=800,
+        certificate_renew_days=90,
+        mariadb_binlog_days=14,
+        restore_snapshot="0123abcd",
+        with_backups=True,
+        with_watch=True,
+        backup_repository="s3:https://s3.example.com/backups",
+    )
+    refused = set()
+    for path in old_project("a168ddad").glob("notebooks/*.ipynb"):
+        phase, namespace = path.name[:2], {}
+        exec(cells(path)[0].source, namespace)
+        if outdated := changed_in(phase, namespace):
+            with pytest.raises(ParameterError) as caught:
+                params_from_namespace(phase, namespace, file)
+            for name in outdated:
+                namespace[name] = Params.model_fields[name].default
+                assert f"set {name} = {namespace[name]!r} in the cell" in str(caught.value)
+            refused.add(phase)
+        params = params_from_namespace(phase, namespace, file)
+        assert all(getattr(params, name) == getattr(file, name) for name in outdated)
+    assert refused >= {"07", "11", "26", "27"}
+
+
+def test_a_former_default_in_a_cell_needs_the_file_only_if_it_removes_something():
+    with pytest.raises(ParameterError, match="mariadb_binlog_days"):
+        params_from_namespace("07", {"mariadb_binlog_days": 0}, Params())
+    cell = {"mariadb_binlog_days": 0, "certificate_days": 365, "certificate_renew_days": 30}
+    params = params_from_namespace("07", cell, Params(mariadb_binlog_days=0))
+    assert (params.mariadb_binlog_days, params.certificate_days) == (0, 365)
+    assert params_from_namespace("27", {"restore_snapshot": "latest"}, Params()).restore_snapshot == "latest"
