@@ -74,7 +74,7 @@ def shipped_files() -> dict[str, Path]:
             where=str(Path(__file__).parents[1]),
             wanted=f"files under {_SHARE_FOLDER} in the Python environment",
             seen="none",
-            next="in the directory with the wheel: pip install --force-reinstall --no-deps swarmbook-*.whl",
+            next=f"in the directory with the wheel: pip install --force-reinstall --no-deps swarmbook-{__version__}-*.whl",
         )
     return dict(sorted(installed.items()))
 
