@@ -70,9 +70,12 @@ def test_archiving_continues_while_maintenance_locks_the_main_repository(home, r
         until(lambda: list(home.glob("db/locks/*")))
         archiver.run_round()
         assert len(repository.contents().segments) == 9 and repository.is_full
+        archiver._publish_tasks()
+        assert 'task="shard"} 1' in (home / "tasks.prom").read_text()
         holder.communicate(PASSWORD.encode())
     archiver.run_round()
-    assert 'task="shard"} 1' in (home / "tasks.prom").read_text()
+    archiver._publish_tasks()
+    assert 'task="shard"} 0' in (home / "tasks.prom").read_text()
     assert len(repository.contents().segments) == 10 and not repository.is_full
     assert len(list(home.glob("db/archive-*"))) == 2
 
@@ -109,6 +112,7 @@ def test_a_failed_backup_is_counted_and_not_repeated_at_once(home, repository, a
     for _ in range(3):
         archiver.run_round()
         archiver._worker.join()
+    archiver._publish_tasks()
     assert 'task="backup"} 1' in (home / "tasks.prom").read_text()
 
 
