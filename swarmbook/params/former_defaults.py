@@ -28,9 +28,11 @@ def former_default_mistakes(changed: Mapping[str, Any], file: Params) -> list[Mi
     """List the former defaults among a cell's ``changed`` values that conflict with the parameter file."""
     mistakes = []
     for name, former in _FORMER_DEFAULTS.items():
+        if name not in changed or changed[name] != former:
+            continue
         saved = getattr(file, name)
         is_harmless = name in _HARMLESS and saved == getattr(Params(), name)
-        if name in changed and changed[name] == former != saved and not is_harmless:
+        if saved != former and not is_harmless:
             default = Params.model_fields[name].default
             what = f"{former!r} was the default up to release 0.6.0, and would override the parameter file"
             fix = f"to follow the file, set {name} = {default!r} in the cell; to use {former!r}, set it in the file"
