@@ -95,6 +95,7 @@ def test_a_reader_instead_of_the_writer_runs_one_test_restore_of_the_latest_back
     monkeypatch.setattr(scheduler, "STATUS", str(home / "status.json"))
     monkeypatch.setattr(scheduler, "_listen_on_busy_port", contextlib.nullcontext)
     monkeypatch.setattr(scheduler, "restore_due", lambda _, tested, now: not tested)
+    monkeypatch.setattr(scheduler, "can_replay", lambda *_: False)  # The source server has no binary log.
     restic, backup = Restic(str(home / "db"), Secret("password", PASSWORD), 600), replace(BACKUP, token="1")
     restic.initialize()
     restic.back_up(replace(backup, complete=False), lambda write: write(source[0]()) or backup)
@@ -105,6 +106,7 @@ def test_a_reader_instead_of_the_writer_runs_one_test_restore_of_the_latest_back
         for _ in range(2):
             member.run_round()
             member._worker.join()
+        member._publish_tasks()
     (tested,) = restic.contents().test_restore_times
     assert (
         f'verified_seconds{{database="galera",source="schedule"}} {tested.timestamp():.0f}'
