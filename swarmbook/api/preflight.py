@@ -1,8 +1,11 @@
 """The checks before a run that need no notebook, and that parameter validation does not cover."""
 
 from collections.abc import Sequence
+from pathlib import Path
 
 from swarmbook.base import secrets
+from swarmbook.base.codes import Code
+from swarmbook.base.errors import UsageError
 from swarmbook.base.process import raise_open_file_limit
 from swarmbook.base.terminal import say
 from swarmbook.model.names import exempt_names_from_masking
@@ -18,6 +21,11 @@ lazy from swarmbook.images.pins import download_notice
 _SECRETS_CHECKED_EARLY = {
     PhaseId.SCHEDULED_BACKUPS: ("backup_node_login",),
     PhaseId.MONITORING: ("alert_smtp_password", "alert_webhook", "alert_heartbeat"),
+}
+#: For each notebook, the Galera step that identifies it, and the endpoint's steps that must follow.
+_ENDPOINT_STEPS: dict[str, tuple[str, tuple[str, ...]]] = {
+    PhaseId.GALERA: ("galera.bootstrap", ("endpoint.deploy", "endpoint.elect")),
+    PhaseId.VERIFY_GALERA: ("galera.check_replication", ("endpoint.prove",)),
 }
 
 
@@ -41,6 +49,23 @@ def preflight(params: Params, cluster: Cluster, numbers: Sequence[str]) -> None:
     shrinks = any(phase_of(number).removes_nodes for number in numbers)
     if cluster.exists() and phase_of(numbers[-1]).kind is not Kind.TEARDOWN and not shrinks:
         cluster.refuse_removal([*params.nodes, *params.without])
+
+
+def require_endpoint_steps(params: Params, number: str, notebook: Path) -> None:
+    """Refuse an edited notebook that would build or verify the cluster without its endpoint, and still succeed."""
+    if not params.with_endpoint or number not in _ENDPOINT_STEPS:
+        return
+    galera_step, steps = _ENDPOINT_STEPS[number]
+    text = notebook.read_text("utf-8", "replace")
+    missing = [f"{step}(book)" for step in steps if f"{step}(" not in text]
+    if missing and f"{galera_step}(" in text:
+        raise UsageError(
+            f"notebook {number} lacks the endpoint's steps; nothing was changed",
+            where=str(notebook),
+            wanted=f"`from swarmbook.phases import endpoint`, and after the Galera steps: {', '.join(missing)}",
+            next="add these lines, or move the notebook away and get the current one: swarmbook init .",
+            code=Code.NOTEBOOK_INVALID,
+        )
 
 
 def register_secrets(params: Params) -> None:

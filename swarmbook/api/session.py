@@ -14,7 +14,7 @@ from typing import Any, TextIO
 from swarmbook.api.approval import approve
 from swarmbook.api.operation_tracker import OperationTracker
 from swarmbook.api.planning import needs_approval, plan_with_progress
-from swarmbook.api.preflight import preflight
+from swarmbook.api.preflight import preflight, require_endpoint_steps
 from swarmbook.api.reporting import cluster_note, copy_to_store, log_collector, show_findings
 from swarmbook.api.results import Run
 from swarmbook.api.signed_approvals import claim_approvals, usable_approvals, use_up_approvals
@@ -234,6 +234,8 @@ class Session:
     def prepare(self, cluster: Cluster) -> dict[str, NotebookJob]:
         """Check the request, and return the job for each notebook. Nothing is recorded."""
         jobs = {number: self._build_job(number, cluster) for number in self.numbers}
+        for number, job in jobs.items():
+            require_endpoint_steps(self.params, number, job.path)
         exempt_names_from_masking([cluster.name])
         require_maskable_secrets(dict(self.params))
         if self.plan is not None:

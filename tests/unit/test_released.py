@@ -9,8 +9,11 @@ from typing import Any
 
 import nbformat
 import pytest
+from click.testing import CliRunner
 
+from swarmbook.api.preflight import require_endpoint_steps
 from swarmbook.base.errors import ParameterError
+from swarmbook.cli import main
 from swarmbook.params import Params, changed_in, params_from_namespace
 
 
@@ -71,6 +74,20 @@ def test_no_default_in_a_released_cell_overrides_the_parameter_file(old_project)
         params = params_from_namespace(phase, namespace, file)
         assert all(getattr(params, name) == getattr(file, name) for name in outdated)
     assert refused >= {"07", "11", "26", "27"}
+
+
+@pytest.mark.slow
+def test_a_released_notebook_cannot_leave_the_endpoint_out(old_project, root, monkeypatch):
+    project = old_project("a168ddad")
+    monkeypatch.chdir(project)
+    monkeypatch.setenv("SWARMBOOK_HOME", str(project))
+    for number, steps in {"07": "endpoint.deploy(book), endpoint.elect(book)", "08": "endpoint.prove(book)"}.items():
+        result = CliRunner().invoke(main, ["run", "params/lab.yaml", "--only", number])
+        assert result.exit_code == 2 and steps in result.output
+        (old,) = project.glob(f"notebooks/{number}_*")
+        require_endpoint_steps(Params(with_endpoint=False), number, old)
+        require_endpoint_steps(Params(), number, root / "notebooks" / old.name)
+    assert not list(project.glob("runs/*/*"))
 
 
 def test_a_former_default_in_a_cell_needs_the_file_only_if_it_removes_something():
