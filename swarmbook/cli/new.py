@@ -57,7 +57,8 @@ def new(name: str, as_json: bool) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(writes(notebook) + "\n", "utf-8")
     only = reference(path) if reference(path).isdigit() else shell_quoted(path)
-    text = f"created {os.path.relpath(path)}\nnext: swarmbook run params/{cluster}.yaml --only {only}"
+    first = "list your hosts in params/servers.yaml; then: " if cluster == "servers" else ""
+    text = f"created {os.path.relpath(path)}\nnext: {first}swarmbook run params/{cluster}.yaml --only {only}"
     say(json.dumps({"notebook": os.path.relpath(path)}) if as_json else text)
 
 

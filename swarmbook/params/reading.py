@@ -278,10 +278,12 @@ def _validate_user_notebook_run(
         return None, [Mistake(0, "hosts", f"the cluster {cluster} has its own nodes", fix)]
     if "cluster" not in values and (other := other_runbook_of(cluster, notebooks[0])):
         return None, [shared_name_mistake(cluster, other)]
+    source_of_nodes = "hosts" if hosts and "nodes" not in values else "nodes"
     if hosts and not built and is_valid_built_in("hosts", hosts):
         values["hosts"] = hosts
         values.setdefault("nodes", list(dict.fromkeys(entry.partition("=")[0] for entry in hosts)))
-    return _validate_all(values, [notebook.reference for notebook in notebooks], texts, cluster)
+    params, mistakes = _validate_all(values, [notebook.reference for notebook in notebooks], texts, cluster)
+    return params, [replace(each, key=source_of_nodes) if each.key == "nodes" else each for each in mistakes]
 
 
 def changed_in(phase: str, namespace: Mapping[str, Any]) -> dict[str, Any]:

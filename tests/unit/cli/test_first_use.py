@@ -55,6 +55,7 @@ def test_the_params_command_fits_the_terminal_and_accepts_a_search_word():
         ("ssh params/servers.yaml web1", "--cluster NAME"),
         ("params wait_timout", "params wait_timeout"),
         ("run --only 40 -p hosts=[web.a.invalid,web.b.invalid]", "NAME=USER@ADDRESS"),
+        ("run params/servers.yaml --only 40 -p hosts=[a=root@web.invalid]", "-p hosts: [0] not a name"),
     ],
 )
 def test_a_mistyped_command_gets_a_suggestion(line, advice):
