@@ -38,6 +38,8 @@ _WRITE_MAN_PAGES = """
 from click_man.core import write_man_pages
 from swarmbook import __version__
 from swarmbook.cli import main
+for command in (main, *main.commands.values()):
+    command.short_help = command.get_short_help_str(limit=200)  # click-man would cut it at 45 characters
 write_man_pages("swarmbook", main, version=__version__, target_dir="man")
 """
 
