@@ -1,4 +1,4 @@
-"""The checks before a run that need no notebook, and that parameter validation does not cover."""
+"""The checks before a run that parameter validation does not cover."""
 
 from collections.abc import Sequence
 from pathlib import Path
