@@ -259,14 +259,24 @@ def test_flow_control_raises_an_alert(lab: Lab) -> None:
         "CREATE DATABASE IF NOT EXISTS slow; CREATE TABLE IF NOT EXISTS slow.t (id BIGINT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB",
     )
     until(lambda: "t" in sql(lab, other, "SHOW TABLES IN slow"))
-    with fires(lab, "GaleraFlowControl"):
-        locks = "LOCK TABLES slow.t READ; DO SLEEP(3); UNLOCK TABLES; DO SLEEP(0.2); " * 7
-        lab.machine(other).sh(f"docker exec -d {container(lab, other, f'galera_{other}')} mariadb -e '{locks}'")
-        # Give the client its own timeout, because it would otherwise keep running in its container.
-        lab.machine(first).sh(
-            f"docker exec -d {container(lab, first, f'galera_{first}')} timeout 25 bash -c "
-            "'for i in $(seq 4000); do echo \"INSERT INTO slow.t VALUES ();\"; done | timeout 25 mariadb'"
-        )
+
+    def pauses_requested() -> int:
+        return int(sql(lab, other, "SHOW GLOBAL STATUS LIKE 'wsrep_flow_control_sent'").split()[1])
+
+    before = pauses_requested()
+    repeated = {
+        other: "LOCK TABLES t READ; DO SLEEP(2); UNLOCK TABLES; DO SLEEP(0.2);",
+        first: "INSERT INTO t VALUES ();",
+    }
+    try:
+        with fires(lab, "GaleraFlowControl"):
+            for node, statements in repeated.items():
+                member = container(lab, node, f"galera_{node}")
+                lab.machine(node).sh(f"docker exec -d {member} sh -c \"yes '{statements}' | mariadb slow\"")
+            until(lambda: pauses_requested() > before, pause=0.5, why="the locks do not cause flow control")
+    finally:
+        for node in repeated:
+            lab.machine(node).try_sh("pkill -xf 'mariadb slow'")
     wait_until_cleared(lab, "GaleraFlowControl")
     sql(lab, first, "DROP DATABASE slow")
 
