@@ -246,8 +246,12 @@ def test_an_executed_notebook_renders_without_being_trusted(lab: Lab, address: s
     assert page.locator(".jp-OutputArea-output table").count() >= 2
 
 
-def test_the_form_validates_and_saves_parameters(lab: Lab, address: str, page: Any) -> None:
+def test_the_form_validates_and_saves_parameters(
+    lab: Lab, address: str, page: Any, request: pytest.FixtureRequest
+) -> None:
     file = lab.home / "params" / f"{lab.name}.yaml"
+    # The notebooks of later tests would read this file, which does not describe the lab.
+    request.addfinalizer(file.unlink)
     file.write_text(f"cluster: {lab.name}  # the reader's\nnodes: [b1, b2]\nswarm_managers: 1\n")
     notebook = Notebook(page, address, lab.home, NOTEBOOKS[0])
     notebook.run_all()
