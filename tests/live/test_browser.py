@@ -293,7 +293,7 @@ def test_backup_restore_and_drill_notebooks_run_in_the_browser(lab: Lab, address
     backup_alone = ("restore_snapshot: str", 'restore_snapshot: str = ""', 'restore_snapshot: str = "latest"')
     refused = run_notebook("27", backup_alone)
     assert "ConfirmationMissing" in refused and "galera-data" in refused, refused[-3000:]
-    run_without_errors("27", backup_alone, ("confirm: str", 'confirm: str = ""', 'confirm: str = "RESTORE"'))
+    run_without_errors("27", ("confirm: str", 'confirm: str = ""', 'confirm: str = "RESTORE"'))
     run_without_errors("07")
     run_without_errors("08")
     run_without_errors("30")
