@@ -63,7 +63,7 @@ def require_endpoint_steps(params: Params, number: str, notebook: Path) -> None:
             f"notebook {number} lacks the endpoint's steps; nothing was changed",
             where=str(notebook),
             wanted=f"`from swarmbook.phases import endpoint`, and after the Galera steps: {', '.join(missing)}",
-            next="add these lines, or move the notebook away and get the current one: swarmbook init .",
+            next="add these lines to the notebook, and repeat the command",
             code=Code.NOTEBOOK_INVALID,
         )
 
