@@ -113,7 +113,13 @@ def test_a_scheduler_merges_its_segments(lab):
         insert(lab, next(sizes, 1))
         return [segment for segment in repository(lab).contents().segments if segment.merged]
 
-    assert until(merged, pause=1, timeout=600)[0].scheduled
+    # A scheduler merges only an unbroken series of its own segments. On a busy computer, the others step in for it.
+    scale_others = "docker service scale galera_backup_u2={0} galera_backup_u3={0} >/dev/null"
+    lab.machine("u2").sh(scale_others.format(0))
+    try:
+        assert until(merged, pause=1, timeout=600)[0].scheduled
+    finally:
+        lab.machine("u2").sh(scale_others.format(1))
     assert_restorable(lab)
     ask(lab, "u2", "DELETE FROM kept", at=WRITER)
 
