@@ -71,6 +71,7 @@ def test_a_lab_is_built_through_a_proxy_whose_password_stays_secret(computer, pr
 
 
 def test_a_proxy_on_the_loopback_is_used(computer, proxy):
+    computer.sh("docker images --quiet localhost:1/swarmbook/haproxy | xargs -r docker rmi --force")
     status, output = build(computer, environment=f"http_proxy=http://user:{PASSWORD}@127.0.0.1:3128")
     assert status == 0, output
     assert "haproxy_" in computer.sh("cat /tmp/proxy.log")

@@ -93,7 +93,7 @@ def workstation(docker):
     computer = Workstation(docker, containers.create(spec))
     try:
         computer.put("/opt", {name: (FOLDER / name).read_text() for name in ("start", "boot", "job")})
-        computer.put(PROJECT, _files("swarmbook/**/*", "notebooks/*.ipynb", "params/*"))
+        computer.put(PROJECT, _files("swarmbook/**/*", "notebooks/*.ipynb", "params/*", "tools/require_lab.py"))
         computer.start()
         computer.sh(f"cd {PROJECT} && .venv/bin/python -m compileall -qf swarmbook")
         until(lambda: computer.try_sh("docker info")[0] == 0, why="the workstation's engine did not start")
